@@ -1,8 +1,8 @@
 # An image with runbook and etcd's programs, without anything to build it. Its context is dist/, after `make dist` and
 # with etcd's releases unpacked there. No step needs a network. docs/install.md has the commands.
 
-# An image with Python 3.11 to 3.14 and glibc.
-ARG PYTHON=docker.io/library/python:3.13-slim
+# An image with Python 3.15 and glibc.
+ARG PYTHON=docker.io/library/python:3.15-slim
 
 FROM ${PYTHON} AS build
 COPY runbook.pyz /tmp/

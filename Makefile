@@ -195,7 +195,7 @@ etcd-3.7: setup ## the same for etcd 3.7; tests skip that series until it is bui
 	$(BIN)/python -m tools.etcd_series 3.7
 
 # Of each release the hashes of all files, for every Python and machine that pyproject.toml allows.
-LOCK = $(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes --no-annotate \
+LOCK = $(BIN)/uv pip compile --quiet --universal --python-version 3.15 --generate-hashes --no-annotate \
 	--custom-compile-command "make lock" $(if $(UPGRADE),--upgrade)
 
 lock: setup ## write requirements*.txt after a change of pyproject.toml; UPGRADE=1 takes the newest versions

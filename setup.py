@@ -5,12 +5,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-if sys.version_info < (3, 11):  # noqa: UP036 - pip would only say that it finds no version of some dependency
+if sys.version_info < (3, 15):  # pip would only say that it finds no version of some dependency
     sys.exit(
-        f"runbook needs Python 3.11 or newer, and this is Python {sys.version.split()[0]}. Do one of these:\n"
+        f"runbook needs Python 3.15 or newer, and this is Python {sys.version.split()[0]}. Do one of these:\n"
         "- Copy dist/runbook here: one file that needs no Python. `make dist` builds it on another machine.\n"
-        "- Install a newer Python (dnf install python3.11, or apt install python3.11-venv), then:\n"
-        "    python3.11 -m venv ~/runbook-3.11 && ~/runbook-3.11/bin/pip install .\n"
+        "- Let uv fetch Python 3.15, and install runbook with it: uv tool install --python 3.15 .\n"
         "docs/install.md has the details."
     )
 

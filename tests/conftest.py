@@ -60,8 +60,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 def pytest_collection_finish() -> None:
     """Keep the garbage collector from scanning thousands of collected tests again and again."""
-    if sys.version_info < (3, 14):  # from then on, Hypothesis looks for referrers, and misses frozen ones
-        gc.freeze()
 
 
 @pytest.fixture(autouse=True)

@@ -31,7 +31,7 @@ from tools import standalone
 
 ROOT = Path(__file__).resolve().parents[1]
 DIST = ROOT / "dist"
-PYTHONS = (11, 12, 13, 14)
+PYTHONS = (15,)
 """The minor versions of Python 3 that the one-file program brings compiled modules for."""
 GLIBC = range(28, 16, -1)
 """The minor versions of glibc 2 that those modules may be built for, newest first: 2.28 is that of RHEL 8."""
@@ -63,7 +63,7 @@ def same_times(archive: Path, at: int) -> None:
     with tarfile.open(archive) as old, tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as new:
         for entry in sorted(old.getmembers(), key=lambda member: member.name):
             file = old.extractfile(entry) if entry.isfile() else None
-            plain = tarfile.TarInfo(entry.name)  # of root; TarInfo.replace would need Python 3.11.4
+            plain = tarfile.TarInfo(entry.name)  # of root
             plain.type, plain.size, plain.linkname, plain.mtime = entry.type, entry.size, entry.linkname, at
             plain.mode = 0o755 if entry.isdir() or entry.mode & 0o100 else 0o644
             new.addfile(plain, file)

@@ -9,30 +9,18 @@ say() {
   exit 1
 }
 
-# The locked packages have wheels for these versions.
-is_supported() { "$1" -c 'import sys, venv; sys.exit(not (3, 11) <= sys.version_info < (3, 15))' 2> /dev/null; }
-
-# The distribution's Python is built with optimisations. One from pyenv is not, and needs a third more time.
-best_python() {
-  for candidate in /usr/bin/python3 python3 python3.14 python3.13 python3.12 python3.11; do
-    if is_supported "$candidate"; then
-      echo "$candidate"
-      return
-    fi
-  done
-  echo python3
-}
-
-python=${PYTHON:-$(best_python)}
-command -v "$python" > /dev/null || say "$python is missing: install Python 3.11 to 3.14 (Debian: apt-get install python3)"
-"$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))' ||
-  say "$("$python" --version) is too old: install Python 3.11 to 3.14, or name it, as in: make PYTHON=python3.12"
+python=${PYTHON:-$(command -v python3.15 || echo python3)}
+command -v "$python" > /dev/null || say "$python is missing: install Python 3.15"
+"$python" -c 'import sys; sys.exit(sys.version_info < (3, 15))' ||
+  say "$("$python" --version) is too old: install Python 3.15, or name it, as in: make PYTHON=/opt/python/bin/python3"
+# The demo's hosts run as another user, who may not be able to follow a link in your home directory.
+python=$("$python" -c 'import os, sys; print(os.path.realpath(sys.executable))')
 "$python" -c 'import ssl, venv' 2> /dev/null ||
-  say "$python lacks the module ssl or venv of its standard library (Debian: apt-get install python3)"
+  say "$python lacks the module ssl or venv of its standard library"
 
 why_not_installed() {
-  if ! is_supported "$venv/bin/python"; then
-    echo "some have no wheel for $("$venv/bin/python" --version), and need a compiler. Use Python 3.11 to 3.14"
+  if "$python" -c 'import sys; sys.exit(sys.version_info < (3, 16))'; then
+    echo "some have no wheel for $("$venv/bin/python" --version), and need a compiler. Use Python 3.15"
   elif [ "$(uname)" = Linux ] && ! getconf GNU_LIBC_VERSION > /dev/null 2>&1; then
     echo "some have no wheel for a Linux without glibc, such as Alpine, and need compilers for C and Rust"
   elif [ -e /etc/debian_version ] && [ ! -e /etc/ssl/certs/ca-certificates.crt ]; then
@@ -59,7 +47,10 @@ make_without_ensurepip() {
 
 # An interrupted set-up can leave a package half written, and pip would take it for installed.
 unfinished=$venv/.unfinished
-if [ -e "$unfinished" ] || ! "$venv/bin/pip" --version > /dev/null 2>&1; then
+is_usable() {
+  "$venv/bin/pip" --version > /dev/null 2>&1 && "$venv/bin/python" -c 'import sys; sys.exit(sys.version_info < (3, 15))'
+}
+if [ -e "$unfinished" ] || ! is_usable; then
   mkdir -p "$venv" || say "$venv could not be made"
   touch "$unfinished"
   rm -rf "${venv:?}/bin" "${venv:?}/lib" "$venv/first-pip"

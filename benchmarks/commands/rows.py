@@ -9,12 +9,11 @@ import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import Any, Literal, NamedTuple
 
 from benchmarks.commands.costs import Cost, Shell
 from tests.integration.compat.releases import LAST
 
-T = TypeVar("T")
 Way = Callable[[], Cost]
 OURS = "runbook"
 RELEASE = LAST.version
@@ -44,7 +43,7 @@ class Bench:
     silent_host: bool = False
     _shared: dict[object, Any] = field(default_factory=dict)
 
-    def once(self, make: Callable[..., T], *arguments: object) -> T:
+    def once[T](self, make: Callable[..., T], *arguments: object) -> T:
         """Return ``make(self, *arguments)``, which is called only for the first row that asks."""
         key = (make, arguments)
         if key not in self._shared:

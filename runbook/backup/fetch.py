@@ -100,7 +100,7 @@ def _unnamed_file(directory: Path) -> Iterator[tuple[IO[bytes], Path]]:
         fd = os.open(directory, os.O_TMPFILE | os.O_RDWR | os.O_CLOEXEC, 0o600)
         path = Path(f"/proc/{os.getpid()}/fd/{fd}")
         has_name = False
-    except (OSError, AttributeError):
+    except OSError, AttributeError:
         path = directory / f".{secrets.token_hex(8)}.coming"
         has_name = True
         fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)

@@ -35,5 +35,5 @@ def _parse_setting(answer: Result, key: str) -> str:
     try:
         value = base64.b64decode(untrusted.load(answer.out)["kvs"][0]["value"])
         return str(decode(value).body["data"][key])
-    except (Refused, ValueError, LookupError, TypeError):
+    except Refused, ValueError, LookupError, TypeError:
         return ""

@@ -182,5 +182,5 @@ def _cache_file(backup: Backup) -> Path:
 def _recall(backup: Backup) -> BackupSummary | None:
     try:
         return BackupSummary(**untrusted.load((state_path() / _cache_file(backup)).read_bytes()))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return None

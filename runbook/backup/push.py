@@ -9,7 +9,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TypeVar
 
 from runbook.backup import metrics, restorable, verify
 from runbook.backup.arguments import SnapshotRequest, StoreArgument, Tell, translate_errors
@@ -32,7 +31,6 @@ from runbook.stores import catalogue, upload
 from runbook.stores.base import FULL, Store, StoreTrouble
 from runbook.stores.sidecar import Sidecar
 
-T = TypeVar("T")
 MAX_LEASE_AGE = 45.0
 """Seconds without a renewed Lease that show frozen data. Controllers renew theirs every 2 s, and kubelets every 10."""
 MIN_SAVE_SPEED = 2e6
@@ -159,7 +157,7 @@ def describe_staleness(content: Content, size_bytes: int, schedule: Schedule, no
     )
 
 
-def _retry_if_full(store_argument: StoreArgument, tell: Tell, write: Callable[[], T]) -> T:
+def _retry_if_full[T](store_argument: StoreArgument, tell: Tell, write: Callable[[], T]) -> T:
     """Repeat a write after pruning a full store: the CronJob's own prune runs only after a push."""
     try:
         return write()

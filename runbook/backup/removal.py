@@ -9,13 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TypeVar
 
 from runbook.base.background import run_in_thread
 from runbook.stores.base import NotThere, Store, StoreTrouble
 from runbook.stores.sidecar import BUNDLE_SUFFIX, MAX_BYTES, SUFFIX, NoSidecar, Sidecar
 
-T = TypeVar("T")
 SIDECAR_CHANGED = "sidecar-changed"
 """The reason of a StoreTrouble if a sidecar is not the one that was judged."""
 _MAX_REFUSALS = 16
@@ -66,7 +64,7 @@ class Removal:
                 return
             done += len(batch)
 
-    def _remove_batch(self, remove: Callable[[T], object], batch: Sequence[T]) -> None:
+    def _remove_batch[T](self, remove: Callable[[T], object], batch: Sequence[T]) -> None:
         self.may_go_on()
         others = [run_in_thread(partial(remove, item)) for item in batch[1:]]
         remove(batch[0])

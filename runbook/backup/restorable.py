@@ -40,7 +40,7 @@ def find_restore_point(
         return RestorePoint()
     try:
         choice = choose_latest(store, contents, cluster, read_back or ReadBack(store))
-    except (StoreTrouble, Refused, Unsealable):
+    except StoreTrouble, Refused, Unsealable:
         return RestorePoint()
     return RestorePoint(choice.at, choice.revision)
 

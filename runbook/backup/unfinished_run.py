@@ -62,7 +62,7 @@ def is_part_way(lines: Sequence[journal.Line]) -> bool:
     """Return True if the run has begun to change the cluster, and has neither completed nor undone that."""
     try:
         history = replay(lines)
-    except (UsageError, LookupError, TypeError, ValueError):  # a later release's run, or a host that sends nonsense
+    except UsageError, LookupError, TypeError, ValueError:  # a later release's run, or a host that sends nonsense
         return True
     steps = procedure_of_run(history.header).steps_of(history.generation)
     states = {history.steps.get(step.id(), StepState.PENDING) for step in steps if step.phase.changes_cluster}

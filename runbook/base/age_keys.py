@@ -93,10 +93,10 @@ def _remove_passphrase(path: Path, data: bytes) -> bytes:
         secret = _ask_passphrase(path, f"cp -p {shlex.quote(str(path))} COPY && ssh-keygen -p -N '' -f COPY")
         try:
             key = load(data, secret.encode())
-        except (ValueError, TypeError, UnsupportedAlgorithm):
+        except ValueError, TypeError, UnsupportedAlgorithm:
             raise NoKey(f"{path} cannot be decrypted with this passphrase") from None
         return key.private_bytes(forms.Encoding.PEM, forms.PrivateFormat.OpenSSH, forms.NoEncryption())
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         pass  # age says what is wrong with it
     return data
 

@@ -11,9 +11,7 @@ import queue
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, wait
-from typing import TypeVar
 
-T = TypeVar("T")
 WaitCallback = Callable[[], None]
 """Called regularly while waiting for the other thread."""
 _POLL_INTERVAL = 0.2
@@ -24,7 +22,7 @@ def _do_nothing() -> None:
     """Do nothing."""
 
 
-def run_in_thread(work: Callable[[], T]) -> Future[T]:
+def run_in_thread[T](work: Callable[[], T]) -> Future[T]:
     """Start ``work`` in a thread that does not keep the program from exiting."""
     future: Future[T] = Future()
 
@@ -38,12 +36,12 @@ def run_in_thread(work: Callable[[], T]) -> Future[T]:
     return future
 
 
-def ends_within(call: Future[T], seconds: float) -> bool:
+def ends_within[T](call: Future[T], seconds: float) -> bool:
     """Return True if the call ends within this many seconds, whether it succeeds or fails."""
     return bool(wait([call], seconds).done)
 
 
-def await_result(call: Future[T], on_wait: WaitCallback = _do_nothing) -> T:
+def await_result[T](call: Future[T], on_wait: WaitCallback = _do_nothing) -> T:
     """Wait for the call to end. Return its result or raise its error."""
     while not ends_within(call, _POLL_INTERVAL):
         on_wait()
@@ -60,7 +58,7 @@ class Feed:
     def __init__(self, depth: int) -> None:
         self._queue: queue.Queue[bytes | GivenUp | None] = queue.Queue(depth)
 
-    def put(self, piece: bytes | None, receiver: Future[T], on_wait: WaitCallback = _do_nothing) -> bool:
+    def put[T](self, piece: bytes | None, receiver: Future[T], on_wait: WaitCallback = _do_nothing) -> bool:
         """Queue a piece, or None for the end. Return False if the receiver has ended."""
         while not receiver.done():
             with contextlib.suppress(queue.Full):

@@ -148,7 +148,7 @@ def _open() -> Log:
     if _logger is not _SILENT:
         return _logger
     structlog = import_structlog()
-    _logger = structlog.wrap_logger(
+    logger: Log = structlog.wrap_logger(
         structlog.WriteLogger(_destinations),
         processors=[
             structlog.processors.add_log_level,
@@ -160,7 +160,8 @@ def _open() -> Log:
         wrapper_class=structlog.make_filtering_bound_logger(10),
         cache_logger_on_first_use=True,
     )
-    return _logger
+    _logger = logger
+    return logger
 
 
 def close_log() -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ctypes
 import functools
 import os
 import shlex
@@ -15,7 +14,6 @@ NAME_VARIABLE = "RUNBOOK_LAB"
 KNOWN_HOSTS = "known_hosts"
 HOLDER_FILE = "holder.pid"
 """The file in that directory with the ID and the start time of the process that holds the lab's namespaces."""
-_CLONE_NEWNET = 0x40000000
 _STATE_FIELD = 0
 _START_TIME_FIELD = 19
 """Positions in ``/proc/PID/stat``, after the name of the program."""
@@ -39,7 +37,7 @@ def find_holder_pid(known_hosts: Path) -> int | None:
     try:
         pid, start = real.with_name(HOLDER_FILE).read_text().split()
         fields = Path(f"/proc/{int(pid)}/stat").read_text().rpartition(")")[2].split()
-    except (FileNotFoundError, ProcessLookupError, ValueError):
+    except FileNotFoundError, ProcessLookupError, ValueError:
         return None
     is_running = fields[_STATE_FIELD] not in "ZX"
     if is_running and fields[_START_TIME_FIELD] == start:  # the ID may be another process's by now
@@ -78,8 +76,8 @@ def enter(holder_pid: int) -> None:
     _read_first_network()  # afterwards it is too late
     fd = os.open(f"/proc/{holder_pid}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
     try:
-        if ctypes.CDLL(None, use_errno=True).setns(fd, _CLONE_NEWNET) < 0:  # os.setns needs Python 3.12
-            error_number = ctypes.get_errno()
-            raise OSError(error_number, f"enter the net namespace of process {holder_pid}: {os.strerror(error_number)}")
+        os.setns(fd, os.CLONE_NEWNET)
+    except OSError as error:
+        raise OSError(error.errno, f"enter the net namespace of process {holder_pid}: {error.strerror}") from None
     finally:
         os.close(fd)

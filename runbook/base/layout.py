@@ -133,7 +133,7 @@ class Screen:
             [cell] if len(cell) <= width else Screen(width).wrap(cell) for cell, width in zip(row, widths, strict=True)
         ]
         lines = itertools.zip_longest(*parts, fillvalue="")
-        return [(indent + "  ".join(map(str.ljust, line, widths))).rstrip() for line in lines]
+        return [(indent + "  ".join(map(str.ljust, line, widths, strict=False))).rstrip() for line in lines]
 
     def commands(self, steps: Iterable[NotedCommand], indent: str = "  ") -> list[str]:
         """Put each command on one line, below its note. A shell reads the note as a comment.

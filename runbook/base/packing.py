@@ -58,5 +58,5 @@ def is_packed(path: Path) -> bool:
             return False
         with path.open("rb") as file:
             return detect_format(file.read(HEAD_BYTES)) in READABLE_FORMATS
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False

@@ -135,7 +135,7 @@ def exit_now(exit_argument: object) -> NoReturn:
             if isinstance(raw, _RawStream):
                 raw.settle(0.3)
                 _warn_of_unreported_error(raw)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         code = code or 2
     finally:
         os._exit(code)

@@ -12,15 +12,15 @@ import subprocess
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from runbook.base.errors import NextStep, Unavailable, UsageError
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
-Key: TypeAlias = "Ed25519PrivateKey"
-PublicKey: TypeAlias = "Ed25519PublicKey"
+type Key = Ed25519PrivateKey
+type PublicKey = Ed25519PublicKey
 _MAGIC = b"SSHSIG"
 _VERSION = (1).to_bytes(4, "big")
 _ALGORITHM = b"ssh-ed25519"

@@ -69,7 +69,7 @@ def _read_answer(question: str, seconds: float, *, echo: bool) -> bytes | None:
             line = os.read(fd, 4096) if select.select([fd], [], [], seconds)[0] else b""
             if not (echo and line):
                 os.write(fd, b"\n")
-    except (OSError, termios.error):
+    except OSError, termios.error:
         return None
     return line.rstrip(b"\r\n") if line else None
 

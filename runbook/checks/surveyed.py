@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, Generic, cast
+from typing import Any, ClassVar, cast
 
 from runbook.hosts.commands import is_api_host, is_member, is_node
 from runbook.model.check import Answers, Check
@@ -13,7 +13,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.survey.collecting import Collected, Collecting, Collector, Visit
+from runbook.survey.collecting import Collecting, Collector, Visit
 
 
 class SurveyAnswers(dict[str, tuple[Result, ...]]):
@@ -33,7 +33,7 @@ class SurveyAnswers(dict[str, tuple[Result, ...]]):
 
 
 @dataclass(frozen=True)
-class Fact(Collector, Generic[Collected]):
+class Fact[Collected](Collector):
     """A collector for checks. If ``HostFacts`` has its field, the caller may know the fact already.
 
     One fact builds on another with ``yield from CONFIG.collect(visit)``. No question is put twice.
@@ -112,7 +112,7 @@ class Surveyed(Check):
         return report(host.name, f"cannot look at {why}", "check the host, then try again")
 
 
-class LookingCheck(Check, Generic[Collected]):
+class LookingCheck[Collected](Check):
     """A check that needs something from the responder's machine that no command provides."""
 
     slow: ClassVar[bool] = False
@@ -127,7 +127,7 @@ class LookingCheck(Check, Generic[Collected]):
         return cast("Collected | None", answers.look_result) if isinstance(answers, SurveyAnswers) else None
 
 
-class ExaminingCheck(Check, Generic[Collected]):
+class ExaminingCheck[Collected](Check):
     """A check that reads more from the hosts, such as a member's disk, if their answers call for it."""
 
     @abstractmethod

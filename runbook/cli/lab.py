@@ -29,7 +29,7 @@ def _complete_host(context: click.Context, _: click.Parameter, incomplete: str) 
     name = context.obj or (context.parent.params.get("name") if context.parent else None)
     try:
         names = [host.name for host in Lab(name).hosts]
-    except (LabError, OSError):
+    except LabError, OSError:
         return []
     if context.command.name == "exec":
         names.append("operator")

@@ -9,7 +9,7 @@ import os
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any, TextIO, TypeVar, cast
+from typing import Any, TextIO, cast
 
 import click
 
@@ -21,10 +21,9 @@ from runbook.view.progress.relay import NonBlockingStream
 
 VERBOSE_KEY = "runbook.verbose"
 """Key in click's context: the log is printed, so the view must not redraw the terminal."""
-Verb = TypeVar("Verb", bound=Callable[..., object])
 
 
-def with_log_options(verb: Verb) -> Verb:
+def with_log_options[Verb: Callable[..., object]](verb: Verb) -> Verb:
     """Add ``--verbose`` and ``--log-file`` to a command."""
 
     @functools.wraps(verb)

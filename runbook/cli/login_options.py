@@ -6,7 +6,7 @@ import functools
 from collections.abc import Callable
 from dataclasses import fields
 from pathlib import Path
-from typing import Any, TypeVar, cast, get_args
+from typing import Any, cast, get_args
 
 import click
 
@@ -18,8 +18,6 @@ from runbook.model.durations import parse_duration
 from runbook.model.login_options import LoginOptions
 from runbook.model.plan import Transport
 from runbook.model.time_limit import COMMAND_TIMEOUT_OPTION, TimeLimit
-
-Verb = TypeVar("Verb", bound=Callable[..., object])
 
 
 def _parse_seconds(_ctx: click.Context, _param: click.Parameter, text: str | None) -> float | None:
@@ -79,7 +77,7 @@ _COMMAND_TIMEOUT = click.option(
 )
 
 
-def with_host_options(
+def with_host_options[Verb: Callable[..., object]](
     host_help: str, *, required: bool = True, etcd_first: bool = False, command_timeout: bool = False
 ) -> Callable[[Verb], Verb]:
     """Add ``--host``, its alternatives, and the options for the login.

@@ -120,7 +120,7 @@ class _RootGroup(LazyGroup):
             exit_with_error(interrupted_error(ctx.invoked_subcommand, argv), argv)
         except click.UsageError as error:
             exit_with_usage(error, argv)
-        except (click.ClickException, click.exceptions.Exit, click.Abort):
+        except click.ClickException, click.exceptions.Exit, click.Abort:
             raise
         except process.OutputLost as error:
             exit_with_error(unwritable_output_error(error), argv)

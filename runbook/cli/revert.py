@@ -238,7 +238,7 @@ class _Reversion:
         output_file.write(file, text, False, bind(format_retry_command, self.request))
         try:
             run_plan(file, yes, None, (), output, self._retry_command, has_timeout_option=True)
-        except (NoSuchState, NotFound):
+        except NoSuchState, NotFound:
             file.unlink(missing_ok=True)
             raise
 

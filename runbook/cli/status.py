@@ -54,7 +54,7 @@ def status(run: str | None, follow: bool, coded: bool, from_hosts: bool, run_id:
         sys.exit(code)
 
 
-def _watch(name: str | None, run_id: str, *, from_hosts: bool) -> Generator[StatusReading, None, None]:
+def _watch(name: str | None, run_id: str, *, from_hosts: bool) -> Generator[StatusReading]:
     """Choose between this machine's journal and the hosts."""
     if plan := run_selection.load_named_plan(name):
         running_run = None if from_hosts or run_id else run_selection.find_running_run(plan)
@@ -70,7 +70,7 @@ def _watch(name: str | None, run_id: str, *, from_hosts: bool) -> Generator[Stat
     return _watch_hosts(run_plan, run.id, needs_hosts=True)
 
 
-def _watch_hosts(plan: Plan, run_id: str, *, needs_hosts: bool) -> Generator[StatusReading, None, None]:
+def _watch_hosts(plan: Plan, run_id: str, *, needs_hosts: bool) -> Generator[StatusReading]:
     from runbook.operate.adopt import status_from_hosts  # noqa: PLC0415 # SSH is slow to import
 
     if run_id:

@@ -63,7 +63,7 @@ class AddressChange:
             return text
         try:
             return edit_yaml(text, change)
-        except (ParseError, AttributeError, KeyError, TypeError):
+        except ParseError, AttributeError, KeyError, TypeError:
             raise ParseError("it is not a valid kubeconfig") from None  # the parser's message may quote a key
 
     def edit_cluster_configuration(self, text: str) -> str:
@@ -96,7 +96,7 @@ def edit_kubeconfig_endpoint(text: str, old: str, new: str) -> str:
 
     try:
         return edit_yaml(text, change)
-    except (ParseError, AttributeError, KeyError, TypeError):
+    except ParseError, AttributeError, KeyError, TypeError:
         raise ParseError("it is not a valid kubeconfig") from None  # the parser's message may quote a key
 
 

@@ -46,7 +46,7 @@ def parse_host_certificates(text: str) -> HostCertificates:
     head, *parts = ("\n" + text).split("\n== ")
     try:
         now = datetime.fromtimestamp(int(head.split()[1]), UTC)
-    except (ValueError, IndexError, OverflowError, OSError):
+    except ValueError, IndexError, OverflowError, OSError:
         raise ParseError(f"the host's answer does not begin with its time: {head.strip()[:80]!r}") from None
     texts: dict[str, str | None] = {}
     for part in parts:

@@ -81,7 +81,7 @@ def is_issued_by(text: str, ca_pem: str) -> bool:
     for issuer in issuers:
         try:
             first.verify_directly_issued_by(issuer)
-        except (ValueError, TypeError, exceptions.InvalidSignature):
+        except ValueError, TypeError, exceptions.InvalidSignature:
             continue
         return True
     return False
@@ -102,7 +102,7 @@ def public_keys(text: str) -> tuple[str, ...]:
         keys += [
             x509.load_pem_x509_certificate(block.encode()).public_key() for block in _pem_blocks(text, "CERTIFICATE")
         ]
-    except (ValueError, TypeError, x509.InvalidVersion, exceptions.UnsupportedAlgorithm):
+    except ValueError, TypeError, x509.InvalidVersion, exceptions.UnsupportedAlgorithm:
         return ()
     return tuple(key_digest(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)) for key in keys)
 

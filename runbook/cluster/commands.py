@@ -4,12 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import replace
-from typing import TypeVar
 
 from runbook.model import data_directories
 from runbook.model.step import Action, Command, Probe, Result, Target, probe
-
-AnyAction = TypeVar("AnyAction", Command, Action)
 
 
 def script(text: str, *words: str, timeout: float, changes: bool = True, optional: bool = False) -> Command:
@@ -17,7 +14,7 @@ def script(text: str, *words: str, timeout: float, changes: bool = True, optiona
     return Command(("sh", "-c", text, "runbook", *words), timeout, changes=changes, optional=optional)
 
 
-def guarded(action: AnyAction, text: str, *words: str) -> AnyAction:
+def guarded[AnyAction: (Command, Action)](action: AnyAction, text: str, *words: str) -> AnyAction:
     """Return the action behind a script that gets these words and then the command, and decides whether to run it.
 
     Of an upload, the command that prints it is guarded. A skipped one prints nothing, so an edit changes nothing.

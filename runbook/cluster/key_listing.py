@@ -35,7 +35,7 @@ def parse_lines(result: Result) -> tuple[list[str], str]:
         try:
             decompressor = zlib.decompressobj(wbits=31)
             unpacked = decompressor.decompress(base64.b64decode(body), MAX_UNPACKED_BYTES)
-        except (ValueError, zlib.error):
+        except ValueError, zlib.error:
             return [], "the host's list of objects was cut off"
         if decompressor.unconsumed_tail or unpacked.count(b"\n") > MAX_LINES:
             return [], "the host's list of objects is too long"

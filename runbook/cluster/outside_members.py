@@ -139,7 +139,7 @@ def recall_members(stored: object) -> list[KnownMember]:
             )
             for entry in entries
         ]
-    except (ParseError, KeyError):
+    except ParseError, KeyError:
         return []
 
 

@@ -85,7 +85,7 @@ def works_as(user: int, argv: Sequence[str]) -> bool:
     """Whether a command of Python succeeds as this user, who may not be able to reach it."""
     try:
         subprocess.run(argv, env=python_environment(), cwd="/", capture_output=True, check=True, **as_user(user))
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         return False
     return True
 

@@ -79,7 +79,7 @@ def _usable_cache() -> Path | None:
         cache = cache_dir()
         with locked(cache):
             return None if os.statvfs(cache).f_flag & getattr(os, "ST_NOEXEC", 0) else cache
-    except (MissingProgram, RuntimeError):
+    except MissingProgram, RuntimeError:
         return None
 
 
@@ -101,7 +101,7 @@ def obtain(release: Release, from_debian: Callable[[Path], Path], spare: Path) -
     if not all(shutil.which(name, path=folder) for name in release.programs):
         try:
             folder = from_debian(cache)
-        except (MissingProgram, OSError):
+        except MissingProgram, OSError:
             with locked(cache):
                 _download(release, folder)
     return {name: folder / name for name in release.programs}

@@ -155,7 +155,7 @@ def read(path: Path) -> AnsibleInventory:
             return read_files(path)
         try:
             return _read_with_ansible(program, path)
-        except (UnusableInventory, OSError):  # it may lack a vault's password, or its own Python
+        except UnusableInventory, OSError:  # it may lack a vault's password, or its own Python
             with contextlib.suppress(UnusableInventory):
                 return read_files(path)
             raise
@@ -212,7 +212,7 @@ def _read_with_ansible(program: str, path: Path) -> AnsibleInventory:
         for name, group in document.items():
             inventory.groups[name] = Group(group.get("hosts", []), group.get("children", []), group.get("vars", {}))
             inventory.hosts |= {host: host_variables.get(host, {}) for host in inventory.groups[name].hosts}
-    except (ValueError, TypeError, AttributeError):
+    except ValueError, TypeError, AttributeError:
         raise UnusableInventory("ansible-inventory did not print an inventory") from None
     return inventory
 

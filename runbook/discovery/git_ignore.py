@@ -58,7 +58,7 @@ def _ask_git(key: Path, *words: str) -> bool | None:
     argv = ["git", "-C", str(key.parent), *words, "--", f"./{key.name}"]
     try:
         answer = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, timeout=_GIT_TIMEOUT, check=False)
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return None
     return {0: True, 1: False}.get(answer.returncode)
 

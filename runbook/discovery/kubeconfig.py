@@ -90,7 +90,7 @@ def _read_current_context(path: Path) -> KubeContext:
         raise _unusable_error(path, error.strerror or str(error)) from error
     except yaml.MarkedYAMLError as error:
         raise _unusable_error(path, _describe_syntax_error(text, error)) from None
-    except (yaml.YAMLError, RecursionError, ValueError, KeyError, TypeError, AttributeError):
+    except yaml.YAMLError, RecursionError, ValueError, KeyError, TypeError, AttributeError:
         raise _unusable_error(path, "this is not a kubeconfig whose context names a cluster with a server") from None
 
 

@@ -92,7 +92,7 @@ def check(token: ServerToken, name: str, database: Database) -> tuple[str, ...]:
         raise Refused(f"the token does not fit {name}: {_explain_mismatch(token, index)}", reference="token-mismatch")
     try:
         files = _decrypt(password, sealed[_bootstrap_key(password)])
-    except (ValueError, InvalidTag):
+    except ValueError, InvalidTag:
         message = f"{name} has bootstrap data for this token, but it is damaged and cannot be decrypted"
         raise Refused(message, reference="bootstrap-data-damaged") from None
     warnings = [] if password else [f"the bootstrap data of {name} is encrypted without a password, so any token fits"]
@@ -129,6 +129,6 @@ def _ca_hashes(files: bytes) -> set[bytes]:
         entry = json.loads(files)["ServerCA"]
         text = base64.b64decode(entry["Content"] if isinstance(entry, dict) else entry)  # old releases have no times
         chain = [base64.b64decode(body) for body in _CERTIFICATE.findall(text)]
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return set()
     return {hashlib.sha256(content).hexdigest().encode() for content in (chain if len(chain) > 1 else [text])}

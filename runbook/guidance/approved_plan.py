@@ -36,7 +36,7 @@ def try_load_plan(run: runs.Run, history: RunHistory, *, only_to_show: bool = Fa
     """Return a run's plan for the text of a result, None if it cannot be read or was edited."""
     try:
         plan, _ = load_plan_and_inputs(run, history, "", only_to_show=only_to_show)
-    except (RunbookError, OSError):
+    except RunbookError, OSError:
         return None
     return plan
 

@@ -83,7 +83,7 @@ def _restore_plan_command(run: Run, history: RunHistory) -> str:
 def _is_approved(file: Path, history: RunHistory) -> bool:
     try:
         return hashlib.sha256(files.read_regular_file(file)).hexdigest() == history.header.get("plan_sha256")
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

@@ -335,7 +335,7 @@ def _require_no_run_of_sudo_user(name: str, verb: str) -> None:
     try:
         user_state_dir = usual_state_path(user)
         has_run = any(path.name.startswith(name) for path in (user_state_dir / "runs").iterdir())
-    except (KeyError, OSError):
+    except KeyError, OSError:
         return
     if has_run and user_state_dir != runs.state_dir():
         retry_command = invocation.without_sudo(shlex.join(["runbook", verb, name] if name else ["runbook", verb]))

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from runbook.base.debug_log import logger
 from runbook.hosts import host_key_prompt, prompts, settings, ssh_command, ssh_master, sudo, this_machine
@@ -31,7 +31,6 @@ from runbook.model.trouble import HostFailure, HostFailureCause
 if TYPE_CHECKING:
     import paramiko
 
-T = TypeVar("T")
 FIRST_REFUSAL_PAUSE = 60.0
 """Seconds without a login after a refused one. Each further pause is twice the last."""
 MAX_REFUSAL_PAUSE = 900.0
@@ -402,7 +401,7 @@ class RefusalPause:
         return time.monotonic() >= self.retry_at
 
 
-def _retry_while_busy(hop: Hop, attempt: Callable[[float], T]) -> T:
+def _retry_while_busy[T](hop: Hop, attempt: Callable[[float], T]) -> T:
     """Open one connection by a deadline. If the server is only too busy, retry until then."""
     deadline = time.monotonic() + hop.address.connect_timeout
     pause = 0.1

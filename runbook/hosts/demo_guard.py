@@ -41,7 +41,7 @@ def current_demo() -> DemoHosts | None:
         return None
     try:
         return DemoHosts(**json.loads(value))
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise _demo_refusal(f"only `runbook demo --shell` may set {DEMO_VARIABLE}") from None
 
 

@@ -172,7 +172,7 @@ class _LoginAttempt:
         connection.client.set_missing_host_key_policy(self)
         try:
             connection.open()
-        except (Unreachable, NeedsSsh):
+        except Unreachable, NeedsSsh:
             connection.client.close()
             raise
         except Exception as error:

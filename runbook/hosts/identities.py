@@ -137,7 +137,7 @@ def _read_public_blob(file: Path) -> bytes:
         with file.open("rb") as stream:
             key_type, encoded = stream.read(1 << 16).split()[:2]
         blob = base64.b64decode(encoded, validate=True)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return b""
     return blob if blob[4:].startswith(key_type) else b""
 

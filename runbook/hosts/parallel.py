@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from runbook.base.text import rfc3339
 from runbook.hosts import (
@@ -35,7 +35,6 @@ from runbook.model.timeouts import with_scaled_limit
 from runbook.model.transport import Claim, CommandRecorder, FileChunk
 from runbook.model.workers import MAX_PARALLEL_WORKERS
 
-T = TypeVar("T")
 JOURNAL_COPY_TIMEOUT = 15.0
 """Time limit for writing a copy of the journal on a host, in seconds."""
 MIN_BYTES_PER_SECOND = 50_000
@@ -317,7 +316,7 @@ class SshHosts:
             return result or upload.deliver_in_subprocess(link, delivery, call.stop)
         return upload.deliver(link, delivery, upload.LocalFile(action.source, action.display_name), call.stop)
 
-    def _on_each_host(
+    def _on_each_host[T](
         self, names: Iterable[str], work: Callable[[Link, ParallelCall], T], fallback: Callable[[str, str], T]
     ) -> dict[str, T]:
         """Work on the hosts. ``fallback`` makes the answer for a host that does not return in time.
@@ -342,7 +341,7 @@ class SshHosts:
         for name in names:
             self._links[name].close()
 
-    def _in_parallel(
+    def _in_parallel[T](
         self, host_names: Sequence[str], work: Callable[[Link, ParallelCall], T], fallback: Callable[[str, str], T]
     ) -> dict[str, T]:
         call = ParallelCall()
@@ -367,7 +366,7 @@ class SshHosts:
             raise errors[0]
         return {name: answers[name] for name in host_names}
 
-    def _collect_answers(
+    def _collect_answers[T](
         self,
         host_names: Sequence[str],
         answers: dict[str, T],
@@ -403,7 +402,7 @@ class SshHosts:
                 answers[name] = answer
 
 
-def _work_on_host(
+def _work_on_host[T](
     link: Link,
     work: Callable[[Link, ParallelCall], T],
     fallback: Callable[[str, str], T],

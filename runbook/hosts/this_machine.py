@@ -43,7 +43,7 @@ def machine_id() -> str:
     """Return the content of /etc/machine-id; "" if there is no valid one."""
     try:
         hex_id = bytes.fromhex((ROOT / "etc/machine-id").read_text()).hex()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
     return hex_id if len(hex_id) == 32 else ""
 
@@ -52,7 +52,7 @@ def resolve(host: str) -> set[str]:
     """Return the addresses that a name has here; none if it cannot be resolved."""
     try:
         return {str(row[4][0]) for row in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)}
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return set()
 
 

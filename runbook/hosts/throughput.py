@@ -37,6 +37,6 @@ def measure(link: Link, max_bytes: int = MAX_BYTES) -> float | None:
                     return sent / seconds
                 if seconds > SEND_SECONDS + MEASURE_TIMEOUT:
                     break
-    except (HostLost, Unreachable):
+    except HostLost, Unreachable:
         pass
     return None

@@ -430,7 +430,7 @@ def deliver_in_subprocess(link: Link, delivery: Delivery, stop: threading.Event)
     link.upload = UploadProgress()
     try:
         return _parse_result(last_line)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return Result(None, err=f"the upload process was killed or crashed (exit code {sender.returncode})")
 
 

@@ -37,7 +37,7 @@ def find_built(cache: Path, series: str) -> dict[str, Path] | None:
     home = cache / f"etcd-{series}"
     try:
         is_current = json.loads((home / ".stamp.json").read_text()) == _stamp(series)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return None
     return {name: home / "usr/bin" / name for name in PACKAGES} if is_current else None
 

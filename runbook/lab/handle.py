@@ -12,7 +12,7 @@ import subprocess
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from runbook.base import lab_network
 from runbook.base.background import await_result, run_in_thread
@@ -22,7 +22,6 @@ from runbook.lab.layout import Host, Layout, address_on_link, chosen_name, make_
 from runbook.lab.privileges import require_root_on_linux
 from runbook.lab.process import kill_by_pid_file, running_pid, start_guest_script
 
-T = TypeVar("T")
 OPERATOR = "operator"
 HOST_ENV = [
     "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -224,7 +223,7 @@ class LabHandle:
         """Move the calling thread, and threads and processes that it starts later, into the operator's network."""
         lab_network.enter(self.holder())
 
-    def in_operator(self, function: Callable[[], T]) -> T:
+    def in_operator[T](self, function: Callable[[], T]) -> T:
         """Call a function in a thread that is in the operator's network, and return its result."""
 
         def work() -> T:

@@ -18,7 +18,7 @@ def running_pid(path: Path) -> int | None:
     """Return the pid in a pid file, if that very process is running."""
     try:
         pid, start = path.read_text().split()
-    except (FileNotFoundError, ValueError):
+    except FileNotFoundError, ValueError:
         return None
     return int(pid) if kernel.started_at(int(pid)) == start else None
 

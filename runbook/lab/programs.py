@@ -34,7 +34,7 @@ def output_of(argv: list[str], env: dict[str, str] | None = None) -> str:
         result = subprocess.run(
             argv, env=env, capture_output=True, text=True, timeout=60, check=False, stdin=subprocess.DEVNULL
         )
-    except (OSError, subprocess.TimeoutExpired):
+    except OSError, subprocess.TimeoutExpired:
         return ""
     return result.stdout + result.stderr
 

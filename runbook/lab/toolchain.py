@@ -210,7 +210,7 @@ def _find_in_layer(layer: Path | None, name: str) -> Path | None:
 def _read_stamp(home: Path) -> dict[str, list[str]]:
     try:
         stamp = json.loads((home / ".stamp.json").read_text())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return {}
     return stamp if isinstance(stamp, dict) and stamp.get("format") == FORMAT else {}
 

@@ -61,7 +61,7 @@ def parse_position(rows: Iterable[Sequence[Any]]) -> Position | None:
         (size,), *rest = rows
         pages = [(int(start), bytes.fromhex(data)) for start, data in rest]
         return position_of(bolt.Database(read, int(size)))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
 
 

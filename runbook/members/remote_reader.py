@@ -74,7 +74,7 @@ def decode_piece(text: str, subject: str, max_bytes: int = PIECE_BYTES) -> bytes
     """Decode a piece of a file, at most ``max_bytes`` bytes. Raises Unreadable."""
     try:
         data = base64.b64decode(text.removeprefix("gzip:"), validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise Unreadable(f"{subject}: the host's answer is not valid base64") from None
     if text.startswith("gzip:"):
         data = _unpack(data, subject, max_bytes + 1)

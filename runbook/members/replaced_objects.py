@@ -56,9 +56,7 @@ def read_replaced_objects(
     return None
 
 
-def _list_readers(
-    members: Sequence[Target], hosts: Hosts
-) -> Generator[tuple[str, Callable[[KeysByPrefix], Values]], None, None]:
+def _list_readers(members: Sequence[Target], hosts: Hosts) -> Generator[tuple[str, Callable[[KeysByPrefix], Values]]]:
     """Yield the members with a leader, and then all members by the revision on their disks.
 
     Without a leader, a running member may be behind one that is stopped.
@@ -116,7 +114,7 @@ def _parse_page(text: str) -> Values:
         if "header" not in page:
             raise ValueError
         return {base64.b64decode(pair["key"]): base64.b64decode(pair.get("value", "")) for pair in page.get("kvs", ())}
-    except (ValueError, KeyError, TypeError, AttributeError):
+    except ValueError, KeyError, TypeError, AttributeError:
         raise Unreadable("etcdctl did not print a list of keys") from None
 
 

@@ -10,16 +10,12 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from runbook.model.finding import Finding, Rank, Severity, reference_of_check
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Result, RunInputs, Step, Target
 from runbook.model.unknown_answer import UnknownAnswer
-
-PlanHost = TypeVar("PlanHost", Node, Worker, Node | Worker)
-"""A node or a worker of the plan."""
-
 
 Answers = Mapping[str, tuple[Result, ...]]
 """By host name, one result for each command from ``host_commands``, in order."""
@@ -218,7 +214,9 @@ def plan_hosts(plan: Plan) -> tuple[Node | Worker, ...]:
     return (*plan.nodes, *plan.workers)
 
 
-def hosts_that_answered(answers: Answers, hosts: Iterable[PlanHost]) -> Iterator[tuple[PlanHost, tuple[Result, ...]]]:
+def hosts_that_answered[PlanHost: (Node, Worker, Node | Worker)](
+    answers: Answers, hosts: Iterable[PlanHost]
+) -> Iterator[tuple[PlanHost, tuple[Result, ...]]]:
     """Yield the hosts that answered every command. The connection check reports the others."""
     for host in hosts:
         results = answers.get(host.name, ())

@@ -122,7 +122,7 @@ def parse_cron(text: str) -> Cron:
     words = normalized.split()
     if len(words) != len(_FIELDS):
         raise ValueError(f"has {plural(len(words), 'field')} instead of 5: minute hour day month weekday")
-    minutes, hours, days, months, weekdays = map(_parse_field, words, _FIELDS)
+    minutes, hours, days, months, weekdays = map(_parse_field, words, _FIELDS, strict=True)
     schedule = Cron(
         minutes=minutes.numbers,
         hours=hours.numbers,

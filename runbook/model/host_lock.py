@@ -50,7 +50,7 @@ def parse_lock_output(text: str) -> LockHolder | None:
     alive_at = times.get("life")
     try:
         alive_at_text = datetime.fromtimestamp(alive_at, UTC).strftime("%FT%TZ") if alive_at is not None else ""
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         alive_at_text = ""
     silent_seconds = times["now"] - alive_at if alive_at is not None and "now" in times else None
     later_format = ""

@@ -34,7 +34,7 @@ def ask_with_sequels(ask: AskHosts, commands_by_host: Mapping[str, Sequence[Comm
 
 def _ask_and_mark(ask: AskHosts, commands_by_host: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:
     return {
-        host: list(map(mark_if_unrecognised, commands_by_host[host], results))
+        host: list(map(mark_if_unrecognised, commands_by_host[host], results, strict=True))
         for host, results in ask(commands_by_host).items()
     }
 

@@ -56,7 +56,7 @@ def parse_time(text: str, now: datetime | None = None, *, in_utc: bool = False) 
     try:
         moment, is_relative = _parse_any_form(" ".join(text.lower().split()), now or datetime.now(UTC), in_utc)
         absolute_text = _format_rfc3339(moment.astimezone(UTC))
-    except (OverflowError, OSError):
+    except OverflowError, OSError:
         raise ValueError("is not a valid date and time") from None
     if is_relative and now is None:
         raise ValueError(f"would be another time whenever the plan is read; write {absolute_text}, which it means now")

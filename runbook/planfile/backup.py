@@ -171,7 +171,8 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
 def build_store_location(store: Values) -> StoreLocation:
     """Build ``spec.store`` from checked values."""
     given = {name: store[key] for key, name in _STORE_FIELD_BY_KEY.items() if key in store}
-    return StoreLocation(**{"url": ""} | given)
+    given.setdefault("url", "")
+    return StoreLocation(**given)
 
 
 def store_as_plan_values(store: StoreLocation) -> dict[str, str]:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import unquote
 
 from runbook.model import repairs
@@ -51,8 +51,6 @@ from runbook.model.webhook import EVENTS, SECRET_KEYS, SecretFrom, Webhook
 from runbook.planfile.sources import absolute_local_path, route_through_store
 
 Values = dict[str, Any]
-AnyPlan = TypeVar("AnyPlan", bound=Plan)
-Host = TypeVar("Host", Node, Worker)
 
 
 def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
@@ -140,12 +138,12 @@ def _build_timeouts(values: Values) -> Timeouts:
     return Timeouts(**limits)
 
 
-def with_command_timeout(hosts: Iterable[Host], timeouts: Timeouts) -> tuple[Host, ...]:
+def with_command_timeout[Host: (Node, Worker)](hosts: Iterable[Host], timeouts: Timeouts) -> tuple[Host, ...]:
     """Return the hosts with the plan's command timeout, so that every connection to them applies it."""
     return tuple(replace(host, ssh=replace(host.ssh, command_timeout=timeouts.command)) for host in hosts)
 
 
-def naming_timeout_option(plan: AnyPlan, setting: str = COMMAND_TIMEOUT_OPTION) -> AnyPlan:
+def naming_timeout_option[AnyPlan: Plan](plan: AnyPlan, setting: str = COMMAND_TIMEOUT_OPTION) -> AnyPlan:
     """Return the plan with the same limits, for a command whose ``--command-timeout`` overrides the plan's key."""
     timeouts = replace(plan.timeouts, command=TimeLimit(plan.timeouts.command, setting))
     nodes = with_command_timeout(plan.nodes, timeouts)

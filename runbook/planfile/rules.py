@@ -90,7 +90,7 @@ class PlanView:
                 continue
             try:
                 value = value[part]
-            except (KeyError, IndexError, TypeError):
+            except KeyError, IndexError, TypeError:
                 is_missing = True
         return default if is_missing else value
 

@@ -85,6 +85,6 @@ def _has_backups(path: Path) -> bool:
         if _KUBESPRAY_BACKUP_FOLDER.fullmatch(path.name) and "snapshot.db" in names:
             return True
         has_data = (path / "member/snap/db").exists() or any(path.glob("member/wal/*.wal"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
     return not has_data and bool(names - {"member", "snap", "wal", "lost+found"})

@@ -59,7 +59,7 @@ def user_at_machine() -> str:
     """Return ``user@machine``. Unsafe characters are replaced, because the text is written on hosts."""
     try:
         user = getpass.getuser()
-    except (KeyError, OSError):
+    except KeyError, OSError:
         user = str(os.getuid())
     return re.sub(r"[^A-Za-z0-9@._-]", "_", f"{user}@{socket.gethostname()}")
 
@@ -222,7 +222,7 @@ def _parse_engine_process(text: str) -> EngineProcess:
     try:
         fields = json.loads(text)
         return EngineProcess(int(fields["pid"]), str(fields["holder"]), str(fields["since"]))
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return EngineProcess()
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
-from typing import Any, TypeVar
+from typing import Any
 
 from runbook.model.events import Event
 from runbook.model.finding import Finding, Rank, Severity
@@ -173,7 +173,6 @@ ENTRY_CLASSES: Mapping[str, type[Entry]] = {
     Event.STAKES: StakesCompared,
 }
 _KEY_OF_FIELD = {"from_": "from", "user_at_machine": "holder", "returning_node": "joining"}
-EntryType = TypeVar("EntryType", bound=Entry)
 
 
 def entry_of(line: Line) -> Entry:
@@ -181,12 +180,12 @@ def entry_of(line: Line) -> Entry:
     return _parse_entry(ENTRY_CLASSES.get(line["event"], Entry), line)
 
 
-def entries_of(lines: Iterable[Line], kind: type[EntryType]) -> list[EntryType]:
+def entries_of[EntryType: Entry](lines: Iterable[Line], kind: type[EntryType]) -> list[EntryType]:
     """Return the entries of one kind, in order."""
     return [_parse_entry(kind, line) for line in lines if ENTRY_CLASSES.get(line["event"]) is kind]
 
 
-def _parse_entry(kind: type[EntryType], line: Line) -> EntryType:
+def _parse_entry[EntryType: Entry](kind: type[EntryType], line: Line) -> EntryType:
     entry = kind({})
     for name, default in vars(entry).items():
         value = line.get(_KEY_OF_FIELD.get(name, name))

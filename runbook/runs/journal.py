@@ -292,7 +292,7 @@ def public_key_for(line: Line, previous_key: str) -> str:
 def _parse_line(raw_line: bytes) -> Line | None:
     try:
         value = json.loads(raw_line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return value if isinstance(value, dict) else None
 
@@ -422,7 +422,7 @@ class Journal:
                 if event == NEW_KEY_EVENT or not end.line_count:
                     line[signing.PUBLIC_KEY_FIELD] = key.public_key
                 raw = key.sign_line({**line, "prev": end.prev})
-            line = json.loads(raw)
+            line = dict(json.loads(raw))
             new_end = _FileEnd(end.line_count + 1, end.size + len(raw) + 1, line_sha256(raw), self.public_key)
             value_count = self._value_count + _estimate_value_count(raw) + 1
             if new_end.size > MAX_BYTES or value_count > MAX_VALUES:

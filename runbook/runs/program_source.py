@@ -31,7 +31,7 @@ def origin() -> dict[str, str]:
         if recorded := _read_recorded_commit(package):
             return (_identify_one_file() or _read_direct_url()) | recorded
         return _read_checkout_commit(package.parent) or _identify_one_file() or _read_direct_url()
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return {}
 
 

@@ -22,7 +22,7 @@ from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState, parse_journalled_answer
 from runbook.model.step import Effect
 from runbook.runs import migrations
-from runbook.runs.entries import CheckResult, EngineStart, EntryType, Revival, StepChange, entries_of, entry_of
+from runbook.runs.entries import CheckResult, EngineStart, Entry, Revival, StepChange, entries_of, entry_of
 from runbook.runs.journal import Line
 from runbook.runs.own_steps import OwnStepRecord
 
@@ -173,7 +173,7 @@ class RunHistory:
     lines: Sequence[Line] = field(default=(), repr=False, compare=False)
     """The replayed lines."""
 
-    def entries(self, kind: type[EntryType]) -> list[EntryType]:
+    def entries[EntryType: Entry](self, kind: type[EntryType]) -> list[EntryType]:
         """Return the journal's entries of one kind, in order."""
         return entries_of(self.lines, kind)
 

@@ -65,7 +65,7 @@ class SigningKey:
         """Return the key from this directory; None if it is missing or not readable."""
         try:
             return cls(bytes.fromhex(read_regular_file(directory / KEY_FILE).decode("ascii")))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
     def sign_line(self, line: Mapping[str, Any]) -> bytes:
@@ -96,6 +96,6 @@ def is_signed_by(text: bytes, public_key: str) -> bool:
     try:
         key = Ed25519PublicKey.from_public_bytes(base64.b64decode(public_key))
         key.verify(base64.b64decode(match[3]), match[1] + b"}")
-    except (InvalidSignature, ValueError):
+    except InvalidSignature, ValueError:
         return False
     return True

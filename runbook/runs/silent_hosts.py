@@ -41,7 +41,7 @@ def read(directory: Path) -> dict[str, str]:
     try:
         hosts = json.loads((directory / FILE).read_bytes())
         return {str(host): datetime.fromisoformat(since).isoformat() for host, since in hosts.items()}
-    except (OSError, ValueError, TypeError, AttributeError):
+    except OSError, ValueError, TypeError, AttributeError:
         return {}
 
 

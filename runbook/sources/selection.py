@@ -161,7 +161,7 @@ def choose_instead_of_given_up(
         raise passed_over
     try:
         best, choice = choose_foreign_backup(store_files, None, objection=partial(describe_other_cluster, newest))
-    except (NoneFits, AllGivenUp):
+    except NoneFits, AllGivenUp:
         raise passed_over from None
     warnings = warn_of_given_up(passed_over.copies, best.copy.last_write)
     return best, replace(choice, store_warnings=(*warnings, *choice.store_warnings))

@@ -438,7 +438,7 @@ def _read_orphan(store: Store, name: str) -> Sidecar | None:
     """Read a sidecar without a snapshot. Return None if it is not one of runbook's."""
     try:
         sidecar = Sidecar.from_json(store.read_small(name, MAX_BYTES))
-    except (NoSidecar, StoreTrouble):
+    except NoSidecar, StoreTrouble:
         return None
     return sidecar if sidecar.name + SUFFIX == name else None
 

@@ -143,7 +143,7 @@ class HostStore(Store):
                 continue
             try:
                 entries.append(StoreEntry(name.removeprefix("./"), octets, datetime.fromtimestamp(float(mtime), UTC)))
-            except (ValueError, OverflowError):
+            except ValueError, OverflowError:
                 continue
         return sorted(entries, key=lambda entry: entry.name)
 

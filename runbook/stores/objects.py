@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import google_crc32c
 import obstore
@@ -38,7 +38,6 @@ from runbook.stores.stall_warning import Silence, Tell, tell_nobody
 if TYPE_CHECKING:  # the library has these for type checkers only
     from obstore import GetOptions, GetResult, ListResult, ObjectMeta, PutMode, PutResult
 
-T = TypeVar("T")
 _READ = "read {} in"
 _WRITE = "write {} into"
 _REMOVE = "remove {} from"
@@ -411,7 +410,7 @@ class ObjectStorage(Store):
                 "try again; if it happens again, check for a proxy between this machine and the store",
             )
 
-    def _call(self, action: str, name: str, store: ObjectStore, work: Callable[[ObjectStore], T]) -> T:
+    def _call[T](self, action: str, name: str, store: ObjectStore, work: Callable[[ObjectStore], T]) -> T:
         """Call the library and translate its errors. Ctrl-C does not wait for the call."""
         timeout = self._quick_limit if store is self._quick_client else WAITS.store_transfer + WAITS.store_silence
         with self._translating_errors(action, name), self._silence.waiting("not answered", timeout):

@@ -149,12 +149,12 @@ def _decompress(source: Iterable[bytes]) -> Iterator[bytes]:
         raise Unsealable(f"the compressed data is damaged: {error}") from None
 
 
-def _encrypt(source: Iterable[bytes], keys: Sequence[Any]) -> Generator[bytes, None, None]:
+def _encrypt(source: Iterable[bytes], keys: Sequence[Any]) -> Generator[bytes]:
 
     return _pipe_through(lambda reader, writer: pyrage.encrypt_io(reader, writer, list(keys)), source)
 
 
-def _decrypt(source: Iterable[bytes], identities: Sequence[Any]) -> Generator[bytes, None, None]:
+def _decrypt(source: Iterable[bytes], identities: Sequence[Any]) -> Generator[bytes]:
 
     def decrypt(reader: _Reader, writer: _Writer) -> None:
         try:
@@ -239,7 +239,7 @@ class _Writer:
         """Do nothing: the rest is passed on at the end."""
 
 
-def _pipe_through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) -> Generator[bytes, None, None]:
+def _pipe_through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) -> Generator[bytes]:
     """Yield the output of ``work``, which reads ``source`` in a worker thread. The thread ends with the iteration."""
     reader = _Reader(source)
     writer = _Writer()

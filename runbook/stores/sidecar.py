@@ -226,9 +226,8 @@ class Sidecar:
         stored = document.get("stored")
         if not isinstance(stored, dict):
             raise NoSidecar("the key stored is missing")
-        fields = _parse_known_keys(document, _FIELDS) | {
-            "stored": StoredFile(**_parse_known_keys(stored, _STORED_FIELDS, "stored."))
-        }
+        fields = _parse_known_keys(document, _FIELDS)
+        fields["stored"] = StoredFile(**_parse_known_keys(stored, _STORED_FIELDS, "stored."))
         if isinstance(fields.get("identity"), dict):
             fields["identity"] = Identity(**_parse_known_keys(fields["identity"], _IDENTITY_FIELDS, "identity."))
         if isinstance(fields.get("bundle"), dict):
@@ -255,7 +254,7 @@ def _is_time(value: object) -> bool:
     try:
         at = datetime.fromisoformat(value) if isinstance(value, str) else None
         return at is not None and at.tzinfo is not None and at.astimezone(UTC) is not None
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return False
 
 

@@ -65,7 +65,7 @@ def _key(entry: StoreEntry) -> str:
 def _load(file: Path) -> dict[str, object]:
     try:
         document = json.loads(file.read_bytes())
-    except (OSError, ValueError, RecursionError):
+    except OSError, ValueError, RecursionError:
         return {}
     if not isinstance(document, dict) or document.get(formats.KEY) != str(formats.SIDECAR_CACHE):
         return {}

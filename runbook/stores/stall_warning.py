@@ -53,7 +53,7 @@ class Silence:
             self._give_up_after = now - self._since + timeout
         try:
             yield
-        except (NotThere, AlreadyThere):  # these are answers
+        except NotThere, AlreadyThere:  # these are answers
             self._end_silence()
             raise
         except BaseException:

@@ -5,13 +5,11 @@ from __future__ import annotations
 from collections.abc import Generator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TypeVar
 
 from runbook.cluster.host_config import SettingPlace
 from runbook.model.step import Command, Result
 
-_Observed = TypeVar("_Observed")
-Observing = Generator[Mapping[str, Command], Mapping[str, Result], _Observed]
+type Observing[Observed] = Generator[Mapping[str, Command], Mapping[str, Result], Observed]
 """Yields read-only questions by name, is sent their answers, and returns what it has seen."""
 
 _SIGNAL_EXIT_CODES = (0, 130, 137, 143, 255)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import IntEnum, auto
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from runbook.base.redaction import redact
 from runbook.base.shell import NO_ANSWER
@@ -25,10 +25,9 @@ from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.overload import Overload
 from runbook.survey.overload import find_overloaded_hosts
 
-Collected = TypeVar("Collected")
 NamedQuestions = Mapping[str, Command]
 NamedAnswers = Mapping[str, Result]
-Collecting = Generator[NamedQuestions, NamedAnswers, Collected]
+type Collecting[Collected] = Generator[NamedQuestions, NamedAnswers, Collected]
 """Yields read-only questions by name, is sent their answers, and returns its facts. Each yield is a round trip."""
 
 

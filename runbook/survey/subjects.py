@@ -6,16 +6,13 @@ import functools
 import importlib
 import pkgutil
 from collections.abc import Iterator, Mapping
-from typing import TypeVar
 
 from runbook.survey.analyzing import Analyzer
 from runbook.survey.cause import Cause
 from runbook.survey.collecting import Collector
 
-_Part = TypeVar("_Part")
 
-
-def _find_instances(package: str, kind: type[_Part]) -> Iterator[_Part]:
+def _find_instances[Part](package: str, kind: type[Part]) -> Iterator[Part]:
     parent = importlib.import_module(f"runbook.survey.{package}")
     for module in pkgutil.iter_modules(parent.__path__, f"{parent.__name__}."):
         yield from (value for value in vars(importlib.import_module(module.name)).values() if isinstance(value, kind))

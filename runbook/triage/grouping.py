@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import TypeVar
 
 from runbook.base.text import listed, printable
 from runbook.survey.cause import Layer, Problem
 
-Item = TypeVar("Item")
 ProblemGroup = Sequence[Problem]
 """The problems that have the same cause and severity."""
 _HOSTS = "\0"
@@ -18,7 +16,7 @@ _FIGURE = re.compile(r"(?<![\w/.-])(?:[0-9a-f]{12,}|[IWEF]?\d[\w.:-]*)(?: (?:[KM
 """An ID, an address, a time or an amount, but no part of a path or a name."""
 
 
-def group_by(items: Iterable[Item], key: Callable[[Item], Hashable]) -> list[list[Item]]:
+def group_by[Item](items: Iterable[Item], key: Callable[[Item], Hashable]) -> list[list[Item]]:
     """Return the items that have the same key, in the order of their first appearance."""
     groups: dict[Hashable, list[Item]] = {}
     for item in items:

@@ -188,7 +188,7 @@ def parse_objects(text: str) -> ClusterObjects:
     try:
         for line in filter(None, text.split("\n")):
             _parse_line(view, line.split("\t"))
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         raise ParseError("the list of objects is cut off, or not what kubectl prints") from None
     return view
 

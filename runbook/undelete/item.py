@@ -162,7 +162,7 @@ def last_applied(body: Json) -> Json:
     try:
         applied: Json = json.loads(field_at(body, LAST_APPLIED))
         return applied if (id_of(applied), applied["apiVersion"]) == (id_of(body), body["apiVersion"]) else {}
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         return {}
 
 

@@ -126,7 +126,7 @@ class KeptCopy:
         """Return what was stored; b"" if it is gone, damaged, or of another cluster."""
         try:
             return _box(secret).decrypt(self.path.read_bytes())
-        except (OSError, CryptoError):
+        except OSError, CryptoError:
             return b""
 
     def open_deletion(self, secret: bytes) -> Deletion | None:

@@ -89,7 +89,7 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
                 live |= parse_live_objects(fields[0])
             else:
                 raise ValueError
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         raise ParseError("the list of objects is cut off, or not what kubectl prints") from None
     for update in updates.values():
         update.written = written.get(update.word, {})

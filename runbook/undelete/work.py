@@ -7,7 +7,7 @@ import math
 import shlex
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from runbook.etcd_files.objects.controlled import has_ended
 from runbook.etcd_files.objects.decoding import Json
@@ -34,7 +34,6 @@ _LANES = 4
 _SMALLEST_SHARE = 100
 """For fewer objects, the start of another kubectl is not worth its cost."""
 _LARGEST_SHARE = 250
-_Element = TypeVar("_Element")
 
 
 class ScriptChange(NamedTuple):
@@ -44,7 +43,7 @@ class ScriptChange(NamedTuple):
     line: str
 
 
-def split_for_lanes(objects: Sequence[_Element]) -> Iterator[Sequence[_Element]]:
+def split_for_lanes[Element](objects: Sequence[Element]) -> Iterator[Sequence[Element]]:
     """Yield shares of equal size, so that the lanes end together. Each kubectl sends one request at a time."""
     turns = math.ceil(len(objects) / (_LANES * _LARGEST_SHARE))
     count = min(turns * _LANES, max(1, len(objects) // _SMALLEST_SHARE))

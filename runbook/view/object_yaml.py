@@ -63,7 +63,7 @@ def _make_text_event(text: str) -> yaml.ScalarEvent:
         style = '"'
     elif "\n" in text:
         style = "|"
-    tag_without_quotes = _RESOLVER.resolve(yaml.ScalarNode, text, (True, False))  # type: ignore[no-untyped-call]
+    tag_without_quotes = _RESOLVER.resolve(yaml.ScalarNode, text, (True, False))
     may_be_plain = tag_without_quotes == _RESOLVER.DEFAULT_SCALAR_TAG
     return yaml.ScalarEvent(None, None, (may_be_plain, True), text, style=style)
 

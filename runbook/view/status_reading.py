@@ -44,7 +44,7 @@ class StatusReading:
         )
 
 
-def watch_journal(run: Run, *, was_named: bool = True) -> Generator[StatusReading, None, None]:
+def watch_journal(run: Run, *, was_named: bool = True) -> Generator[StatusReading]:
     """Yield the status from the run's journal, again and again."""
     while True:
         yield read_local_status(run, was_named=was_named)

@@ -26,7 +26,7 @@ class Textfile:
         """Return the values of the last write; {} if the file is missing or unreadable."""
         try:
             text = path.read_text("utf-8")
-        except (OSError, UnicodeDecodeError):
+        except OSError, UnicodeDecodeError:
             return {}
         values = {}
         for name, value in re.findall(rf'(?m)^{self.prefix}(\w+){{cluster="[a-z0-9-]+"}} (\S+)$', text):

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from runbook.base.clock import RealClock
 from runbook.cluster.member_view import planned_cluster
@@ -35,7 +35,6 @@ PKI = "/etc/kubernetes/pki/etcd"
 ETCDCTL = ("etcdctl", f"--cacert={PKI}/ca.crt", f"--cert={PKI}/server.crt", f"--key={PKI}/server.key")
 OWN = "--endpoints=https://127.0.0.1:2379"
 BUMP = 1_000_000_000
-T = TypeVar("T")
 
 
 def plan_of(lab: Lab, snapshot: Path, **changes: Any) -> Plan:
@@ -73,7 +72,7 @@ def end_leases(lab: Lab) -> None:
     eventually("no lease is left", lambda: lab.in_operator(revoke))
 
 
-def on_all(names: Iterable[str], work: Callable[[str], T]) -> dict[str, T]:
+def on_all[T](names: Iterable[str], work: Callable[[str], T]) -> dict[str, T]:
     """The same on several hosts at once."""
     hosts = list(names)
     with ThreadPoolExecutor(max(1, len(hosts))) as pool:

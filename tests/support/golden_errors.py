@@ -5,18 +5,17 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TypeVar
 
 import pytest
 
 from runbook.base.errors import RunbookError
 from tests.support.golden import golden
 
-E = TypeVar("E", bound=Exception)
-
 
 @contextmanager
-def raises_golden(kind: type[E], *, match: str | None = None, mask: str = "") -> Iterator[pytest.ExceptionInfo[E]]:
+def raises_golden[E: Exception](
+    kind: type[E], *, match: str | None = None, mask: str = ""
+) -> Iterator[pytest.ExceptionInfo[E]]:
     """Like ``pytest.raises``, and compare the message with its record. ``mask`` is a pattern for what varies."""
     with pytest.raises(kind, match=match) as caught:
         yield caught

@@ -72,8 +72,8 @@ def test_the_wheel_has_the_expected_metadata_and_entry_point(wheel: zipfile.ZipF
     assert len(always) == len(PROJECT["dependencies"])
     assert said.get_all("Provides-Extra") is None
     pythons = {str(c).rpartition(" ")[2] for c in said.get_all("Classifier", []) if ":: Python :: 3." in str(c)}
-    assert pythons == {"3.11", "3.12", "3.13", "3.14"}
-    assert (said["Requires-Python"], said["Keywords"].split(",")[0]) == (">=3.11", "etcd")
+    assert pythons == {"3.15"}
+    assert (said["Requires-Python"], said["Keywords"].split(",")[0]) == (">=3.15", "etcd")
     assert said["Project-URL"] is said["Home-page"] is None, "no address is known yet"
     assert said["Description-Content-Type"] == "text/markdown"
     scripts = wheel.read(f"etcd_runbook-{__version__}.dist-info/entry_points.txt").decode()

@@ -174,7 +174,7 @@ class Follower:
                 self.tail = None
         try:
             self._choose_member()
-        except (Unreadable, Refused):
+        except Unreadable, Refused:
             # The cluster is down. Its last commits may still be on the disk.
             if self.chain and tail:
                 with contextlib.suppress(Unreadable):

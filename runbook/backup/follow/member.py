@@ -81,7 +81,7 @@ class FollowedMember:
             applied = int(document["raftAppliedIndex"])
             term = int(document["raftTerm"])
             return MemberStatus(f"{cluster_id:x}", revision, applied, term, str(document["version"]), at)
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             raise Unreadable(_describe_silence(result)) from None
 
     def read_clock(self) -> datetime | None:

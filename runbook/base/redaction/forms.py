@@ -84,7 +84,7 @@ def _mask_encoded_key(match: re.Match[str]) -> str | None:
     text = re.sub(r"\s", "", match[1])
     try:
         inside = base64.b64decode(text[: len(text) // 4 * 4])
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return MASK
     return MASK if b"PRIVATE" in inside or b"CERTIFICATE" not in inside else None
 
@@ -93,7 +93,7 @@ def _mask_encoded_login(match: re.Match[str]) -> str | None:
     """Mask a registry's ``auth``: user and password in base64."""
     try:
         inside = base64.b64decode(match["v"], validate=True)
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         return None
     return f"{match[1]}{MASK}" if b":" in inside and inside.isascii() else None
 

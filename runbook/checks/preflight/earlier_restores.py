@@ -42,7 +42,7 @@ def list_earlier_restores(name: str, members: Sequence[Node]) -> list[EarlierRes
     """Return the restores whose plans have this name or one of these members, oldest first."""
     try:
         runs = all_runs() if (state_path() / "runs").is_dir() else []  # a preview creates nothing
-    except (RunbookError, OSError):
+    except RunbookError, OSError:
         return []
     peer_urls = {url for node in members for url in node.peer_urls}
     restores = []
@@ -53,7 +53,7 @@ def list_earlier_restores(name: str, members: Sequence[Node]) -> list[EarlierRes
             is_same_cluster = plan.name == name or shares_a_member
             if isinstance(plan, RestorePlan) and is_same_cluster and (restore := _read_restore(run, plan)):
                 restores.append(restore)
-        except (RunbookError, OSError):  # a damaged run
+        except RunbookError, OSError:  # a damaged run
             continue
     return restores
 

@@ -99,7 +99,7 @@ def read_local_revision(path: Path) -> int | None:
     try:
         octets = os.fstat(fd).st_size
         return Database(fd, octets - octets % 512).last_revision()
-    except (NotBolt, OSError):
+    except NotBolt, OSError:
         return None
     finally:
         os.close(fd)
@@ -137,7 +137,7 @@ class Bump(Surveyed, LookingCheck[int | None], ExaminingCheck[int], id=check_ids
             return read_local_revision(plan.as_restore.snapshot.path)
         try:
             return fetch_from_node(plan).result().facts.revision
-        except (Flawed, ValueError, OSError):
+        except Flawed, ValueError, OSError:
             return None
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> int:

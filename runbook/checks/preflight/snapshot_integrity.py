@@ -229,7 +229,7 @@ def _inspect_downloaded_copy(plan: Plan) -> FileFacts:
         if error.flaw.id in (flaws.CHANGED, flaws.BAD_PAGE):
             return None
         return SourceProblem(error.message, OTHER_COPY)
-    except (ValueError, OSError):
+    except ValueError, OSError:
         return None
 
 

@@ -288,5 +288,5 @@ def _read_stored_alarms(hosts: Hosts, node: Node) -> list[str]:
     try:
         rows = remote_database.open_remote_database(ask, _database_path(node)).newest_first(b"alarm")
         return [etcd.ALARMS[value] for key, *_ in rows for number, value in fields(key) if number == _ALARM_KIND_FIELD]
-    except (NotBolt, Unreadable, LookupError, ValueError):
+    except NotBolt, Unreadable, LookupError, ValueError:
         return []

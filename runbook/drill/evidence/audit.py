@@ -90,7 +90,7 @@ def _parse_facts(name: str, data: bytes) -> Json:
             and facts["result"] in RESULTS
             and datetime.fromisoformat(facts["finished"]).tzinfo is UTC
         )
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         is_valid = False
     if later := _describe_if_later(data, valid=is_valid):
         raise Refused(f"{name} is {later}", reference="later-release", next=(formats.UPGRADE,))

@@ -15,7 +15,7 @@ def roles_by_user(database: Database) -> dict[str, list[str]]:
     for name, value, _, _ in database.newest_first(b"authUsers", 1 << 16):
         try:
             roles = [role for number, role in fields(value) if number == _ROLES and isinstance(role, bytes)]
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             roles = []
         users[name.decode(errors="replace")] = [role.decode(errors="replace") for role in roles]
     return users

@@ -150,7 +150,9 @@ class Content:
         for name in ("deleted", "created", "removed", "outside"):
             value[name] = tuple(value.get(name, ()))
         lists = ("volumes", "namespaces", "present", "voters", "touched", "unfinished_jobs", "inventory", "authorities")
-        return Content(**value | {name: tuple(value[name]) for name in (*lists, "alarms", "join_authorities")})
+        for name in (*lists, "alarms", "join_authorities"):
+            value[name] = tuple(value[name])
+        return Content(**value)
 
     def json(self) -> str:
         """Return the contents as one line of JSON."""
@@ -216,7 +218,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         voters = tuple(
             f"{voter:x}" for voter in load(database.value(b"meta", b"confState", 1 << 16) or b"{}")["voters"]
         )
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         voters = ()
     revision = database.last_revision()
     index = database.applied()
@@ -296,5 +298,5 @@ def _read_members(database: Database) -> Iterator[SnapshotMember]:
             value = load(head)
             peers, clients = (tuple(map(str, urls)) for urls in (value["peerURLs"], value.get("clientURLs") or ()))
             yield SnapshotMember(key.decode("ascii"), str(value.get("name", "")), peers, clients)
-        except (ValueError, KeyError, TypeError, AttributeError):
+        except ValueError, KeyError, TypeError, AttributeError:
             continue

@@ -34,7 +34,7 @@ def recognize_tool(name: str, value: bytes) -> str:
     try:
         labels, replicas, images = _parse_protobuf(value) if value.startswith(_PROTOBUF) else _parse_json(value)
         return add_ons.identify_controller(name, labels, images) if replicas else ""
-    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+    except ValueError, LookupError, TypeError, AttributeError, RecursionError:
         return ""
 
 

@@ -88,6 +88,6 @@ def parse_identity(results: Sequence[Result]) -> Identity | None:
                 return None
             for pair in answer.get("kvs", ()):
                 values[base64.b64decode(pair["key"])] = base64.b64decode(pair.get("value", ""))
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return None
     return identity_of(values) if results else None

@@ -116,7 +116,7 @@ def inspect_once(
     inspect = partial(inspect_file, path, allow_missing_trailer=allow_missing_trailer, sha256=sha256, shown=shown)
     try:
         status = path.stat()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return inspect()
     attributes = (status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
     key = (path, allow_missing_trailer, sha256, shown, attributes)

@@ -20,7 +20,7 @@ def creation_revision(entry: bytes, key_end: int, revision: bytes) -> bytes:
         if entry[key_end] != _CREATE_REVISION:
             return b""
         first = varint(entry, key_end + 1)[0].to_bytes(8)
-    except (IndexError, OverflowError):
+    except IndexError, OverflowError:
         return b""
     return b"" if first == revision[:8] else first
 

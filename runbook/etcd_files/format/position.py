@@ -51,7 +51,7 @@ def position_of(database: Database) -> Position:
             dict(_parse_peer(key, value) for key, value, *_ in members),
             frozenset(int(key, 16) for key, *_ in removed),
         )
-    except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, RecursionError:
         known = {}, frozenset()
     numbers = database.applied(), database.term(), database.revision(), database.compacted()
     return Position(*numbers, *known, version[1].decode() if version else "")

@@ -7,9 +7,8 @@ import json
 import re
 from collections.abc import Iterator
 from datetime import datetime
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
-T = TypeVar("T")
 _UID = re.compile(r"[!-~]{1,128}")
 _RENEWED = re.compile(rb'"renewTime"\s*:\s*"([0-9T:.Z+-]{1,40})"')
 
@@ -75,7 +74,7 @@ def find_value_offset(head: bytes, offset: int) -> int:
         return 0
 
 
-def _find_values(data: bytes, wanted: int, kind: type[T]) -> Iterator[T]:
+def _find_values[T](data: bytes, wanted: int, kind: type[T]) -> Iterator[T]:
     """Yield the values of one field, as far as the message can be parsed."""
     with contextlib.suppress(IndexError, ValueError):
         yield from (value for number, value in fields(data, cut=True) if number == wanted and isinstance(value, kind))
@@ -94,7 +93,7 @@ def is_terminating(value: bytes) -> bool:
         return bool(_nested_message(value[4:], 2, 1, 9))
     try:
         return b"deletionTimestamp" in value and bool(json.loads(value)["metadata"]["deletionTimestamp"])
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return False
 
 
@@ -114,7 +113,7 @@ def has_job_ended(value: bytes) -> bool:
         return any(
             condition["type"] in ("Complete", "Failed") and condition["status"] == "True" for condition in conditions
         )
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return False
 
 
@@ -132,7 +131,7 @@ def parse_uid_and_creation(value: bytes) -> tuple[str, int]:
             metadata = json.loads(value)["metadata"]
             uid, stamp = metadata.get("uid"), metadata.get("creationTimestamp")
             created = int(datetime.fromisoformat(stamp).timestamp()) if stamp else 0
-        except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
+        except ValueError, KeyError, TypeError, AttributeError, RecursionError:
             return "", 0
     return (uid if isinstance(uid, str) and _UID.fullmatch(uid) else ""), (created if 0 < created < 2**40 else 0)
 
@@ -169,7 +168,7 @@ def parse_field_managers(value: bytes) -> list[FieldManager]:
             )
             for entry in json.loads(value)["metadata"]["managedFields"]
         ]
-    except (ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError):
+    except ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError:
         return []
 
 

@@ -92,7 +92,7 @@ class RevisionGaps:
         if not is_next and self._main > self._floor:
             self._step(main, sub)
         self._main, self._sub = main, sub
-        return self._main
+        return int(main)
 
     def end(self) -> None:
         """Check for a gap before the oldest entry. Call this once there is no older entry to take."""
@@ -137,7 +137,7 @@ def _parse_number(encoded: bytes) -> int:
 def _varint_or_rest(data: bytes, offset: int) -> tuple[int, int]:
     try:
         return varint(data, offset)
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         return len(data), offset
 
 

@@ -91,7 +91,7 @@ def _is_pinned(body: Json, name: str) -> bool:
     )
     try:
         applied = json.loads(field_at(body, LAST_APPLIED))
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         applied = None
     return any(ownership is not None for ownership in owned) or bool(field_at(applied, ("spec", name)))
 

@@ -49,7 +49,7 @@ def decode(value: bytes) -> Decoded:
         convert(decoded.body)
         if not isinstance(decoded.body["metadata"], dict):
             raise TypeError
-    except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError):
+    except ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError:
         raise Refused("the value is damaged, or not a Kubernetes object", reference="object-undecodable") from None
     return decoded
 
@@ -61,7 +61,7 @@ def has_unknown_kind(value: bytes) -> bool:
     try:
         header = dict(fields(dict(fields(value[len(PROTOBUF) :]))[1]))
         return f"{header[1].decode()}/{header[2].decode()}" not in load_table()["kinds"]
-    except (ValueError, LookupError, TypeError, AttributeError):
+    except ValueError, LookupError, TypeError, AttributeError:
         return False
 
 

@@ -73,11 +73,11 @@ def parse_providers(config: Path | bytes) -> list[dict[str, Any]]:
         raise ValueError(
             _describe_syntax_error(text, mark.line + 1, mark.column + 1) if mark else "not valid YAML"
         ) from None
-    except (yaml.YAMLError, ValueError, RecursionError):
+    except yaml.YAMLError, ValueError, RecursionError:
         raise ValueError("not a YAML text") from None
     try:
         return [dict(provider) for entry in document["resources"] for provider in entry["providers"]]
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         raise ValueError(
             _describe_unusual_spaces(text) or "not an EncryptionConfiguration: it has no resources[].providers"
         ) from None
@@ -118,7 +118,7 @@ def _keys_of(provider: dict[str, Any]) -> Iterator[EncryptionKey]:
         try:
             for key in provider[name]["keys"]:
                 yield EncryptionKey(name, str(key["name"]), base64.b64decode(key["secret"]))
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             raise ValueError(f"each of the keys of {name} needs a name, and a secret in base64") from None
 
 

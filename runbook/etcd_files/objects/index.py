@@ -89,7 +89,7 @@ class Index:
         """Return the revision of a live key's last change, and its value. ``place`` spares a search. Raises Refused."""
         try:
             return _parse_entry(self._database.read(*(place or self.live.locate(key) or ())))
-        except (ValueError, LookupError, TypeError, OSError):
+        except ValueError, LookupError, TypeError, OSError:
             raise Refused(f"{self.name}: cannot read the entry of {label(key)}", reference="snapshot-invalid") from None
 
     def read_plain(self, key: bytes, place: EntryLocation | None = None) -> bytes:

@@ -118,7 +118,7 @@ class WalReader:
                 pass
         except _BadRecord as bad:
             self._stop(str(bad), bad.tail)
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             self._stop("a record is not a valid etcd message")
         if self._is_file_done:
             self._buffer = b""
@@ -172,7 +172,7 @@ class WalReader:
         frame = buffer[start:stop]
         try:
             apply = self._check_record(*records.parse_record(frame))
-        except (_BadRecord, IndexError, ValueError):
+        except _BadRecord, IndexError, ValueError:
             if records.is_torn(frame, self._file_offset + records.HEADER):
                 raise _BadRecord("the last record was not written completely", LogTail.TORN) from None
             raise

@@ -203,7 +203,7 @@ def parse_member_changes(raft_entry: RaftEntry) -> tuple[MemberChange, ...]:
 def _parse_peer_urls(context: object) -> frozenset[str]:
     try:
         return frozenset(map(str, json.loads(context)["peerURLs"])) if isinstance(context, bytes) else frozenset()
-    except (ValueError, KeyError, TypeError, RecursionError):
+    except ValueError, KeyError, TypeError, RecursionError:
         return frozenset()
 
 

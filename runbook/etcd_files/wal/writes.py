@@ -85,7 +85,7 @@ def list_writes(entry: records.RaftEntry) -> Iterator[tuple[str, bytes]]:
         for verb, write in requests.possible_writes(kind, body):
             key = write.get(requests.KEY)
             yield _VERBS_WITH_KEY[verb], key if isinstance(key, bytes) else b""
-    except (IndexError, ValueError, TypeError, RecursionError):
+    except IndexError, ValueError, TypeError, RecursionError:
         return
 
 

@@ -68,7 +68,7 @@ def read_snapshot(store: Store, sidecar: Sidecar, identities: Sequence[Any]) -> 
     """Return None if this machine cannot fetch or decrypt it. The plain copy is held, so it travels only once."""
     try:
         snapshot = read_backup(BackupLead(backup_of(store, sidecar)), identities)
-    except (Locked, StoreTrouble, OSError):
+    except Locked, StoreTrouble, OSError:
         return None
     if snapshot.copy.last_write and not snapshot.copy.is_just_restored:
         return snapshot

@@ -99,7 +99,7 @@ class Segment:
         try:
             packed = pyrage.decrypt(self.body, list(identities))
             plain = zstandard.ZstdDecompressor().stream_reader(packed).read(MAX_SEGMENT_BYTES)
-        except (pyrage.DecryptError, zstandard.ZstdError, OSError):
+        except pyrage.DecryptError, zstandard.ZstdError, OSError:
             raise Unsealable("cannot be decrypted and unpacked") from None
         end = 0
         while end < len(plain):

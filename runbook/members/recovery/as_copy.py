@@ -113,7 +113,7 @@ def with_writes(copy: Copy, disk: Disk, log: Disk, prefix: str) -> Copy:
         with scratch.create_file(0) as file, scratch.create_file(0) as spool, refusing_damage():
             disk.copy_database(file)
             return with_log(copy, Keyspace(open_database(file), spool), log, prefix)
-    except (Refused, Unreadable, SourceError):
+    except Refused, Unreadable, SourceError:
         return copy
 
 

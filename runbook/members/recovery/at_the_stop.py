@@ -265,7 +265,7 @@ def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[byte
             for _ in verified_changes(open_database(copy)):
                 pass  # reading them verifies them
             last = read_stored_keys(copy, with_values=False)
-    except (Refused, Unreadable, SourceError):
+    except Refused, Unreadable, SourceError:
         return None
     restored = read_stored_keys(snapshot())
     is_same_cluster = share_a_write(last.stamps, restored.stamps) and not _is_another_cluster(last, restored)

@@ -43,7 +43,7 @@ class ByteSource(ABC):
         """Return a short part of a file; less if the file ends before."""
 
     @abstractmethod
-    def read_blocks(self, path: str) -> Generator[bytes, None, None]:
+    def read_blocks(self, path: str) -> Generator[bytes]:
         """Yield all of a file."""
 
     @abstractmethod
@@ -78,7 +78,7 @@ class LocalSource(ByteSource):
             file.seek(offset)
             return file.read(length)
 
-    def read_blocks(self, path: str) -> Generator[bytes, None, None]:
+    def read_blocks(self, path: str) -> Generator[bytes]:
         """Yield all of a local file, block by block."""
         with Path(path).open("rb") as file:
             while block := file.read(BLOCK):
@@ -118,7 +118,7 @@ class CommandSource(_RemoteSource):
     def __init__(self, hosts: Hosts, name: str) -> None:
         self._hosts, self._name = hosts, name
 
-    def read_blocks(self, path: str) -> Generator[bytes, None, None]:
+    def read_blocks(self, path: str) -> Generator[bytes]:
         """Yield all of a file on the host, piece by piece. The first request is small, because many files are small."""
         offsets, count = range(0, MAX_FILE_BYTES, PIECE_BYTES), 1
         while offsets:
@@ -166,7 +166,7 @@ class StreamedSource(_RemoteSource):
         self._copy.seek(offset)
         return self._copy.read(length).ljust(min(length, self._copied.size - offset), b"\0")
 
-    def read_blocks(self, path: str) -> Generator[bytes, None, None]:
+    def read_blocks(self, path: str) -> Generator[bytes]:
         """Yield all of a file. If this source keeps a local copy, copy the file first and read it from there."""
         if not self._copy:
             yield from self._files.read_whole(path)

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from functools import partial
 from pathlib import Path, PurePosixPath
-from typing import IO, TypeVar
+from typing import IO
 from urllib.parse import urlsplit
 
 from runbook.base import scratch
@@ -57,8 +57,6 @@ ALL_FILES = -1
 _ONE_KEYSPACE = threading.Lock()
 """Databases are copied side by side, but verified in turn: all keys of one are in memory meanwhile."""
 _NOT_COPIED = (Unreadable, SourceError, OSError)
-T = TypeVar("T")
-D = TypeVar("D", bound="Disk")
 
 
 class DatabaseChanging(Unreadable):
@@ -256,7 +254,7 @@ class Disk:
         """Return True if there is no usable log, and a database that has never held anything. Both were read."""
         try:
             return not (self.is_host_silent or self.log or self.applied) and is_blank(self._open_database())
-        except (NotBolt, Unreadable):
+        except NotBolt, Unreadable:
             return False
 
     def read_log(self, after: int = 0) -> None:
@@ -502,7 +500,7 @@ class Disk:
     def _list_wal_files(self) -> list[str]:
         return list(self._source.list_wal_files(self._wal_dir))
 
-    def _read_wal_file(self, name: str) -> Generator[bytes, None, None]:
+    def _read_wal_file(self, name: str) -> Generator[bytes]:
         return self._source.read_blocks(f"{self._wal_dir}/{name}")
 
 
@@ -651,7 +649,7 @@ class HostDisk(Disk):
         return super()._list_wal_files()
 
 
-def in_parallel(disks: Sequence[D], work: Callable[[D], T]) -> list[T]:
+def in_parallel[D: "Disk", T](disks: Sequence[D], work: Callable[[D], T]) -> list[T]:
     """Return the result for each disk."""
     if not all(disk.allows_threads for disk in disks):
         return [work(disk) for disk in disks]

@@ -47,7 +47,7 @@ def _measure_log(disk: HostDisk) -> int:
     """Return the bytes in a member's log. If etcd removes a file meanwhile, the log is at its longest."""
     try:
         return sum(file.used for file in disk.files.measure(disk.log_paths()))
-    except (SourceError, Unreadable):
+    except SourceError, Unreadable:
         return LARGE_BYTES
 
 

@@ -119,7 +119,7 @@ def share_one_history(disks: Sequence[HostDisk]) -> bool:
             if newer.is_skimmed or older.is_skimmed
             if relate_logs(older.candidate(), newer.candidate()) is LogRelation.UNKNOWN
         )
-    except (Unreadable, SourceError):
+    except Unreadable, SourceError:
         return False
 
 

@@ -48,7 +48,7 @@ class StoredValues:
         try:
             rows = host.run_task("values", file.path, kept=kept)
             wanted = [(int(log_offset), int(length), int(name, 16)) for log_offset, length, name in rows]
-        except (SourceError, ValueError, TypeError):
+        except SourceError, ValueError, TypeError:
             return None
         if sum(length for _, length, _ in wanted) < LARGE_FILE_BYTES // 2:
             return None

@@ -110,7 +110,7 @@ class _Reader:
                     raise ValueError("no record")  # noqa: TRY004 - bad data, not a bad argument
                 self._take(frame, follows=has_entry)
                 has_entry |= frame.kind == records.ENTRY
-            except (IndexError, ValueError, TypeError, RecursionError):
+            except IndexError, ValueError, TypeError, RecursionError:
                 self._skip(name, frame)
         if not content.endswith(bytes(records.HEADER)) or not any(content[: records.HEADER]):
             self._skipped += _MIN_RECORD_BYTES  # the last file ends in zeros, unless it was cut
@@ -269,7 +269,7 @@ def read_frames(file: bytes) -> Iterator[SalvagedRecord | Damage]:
             kind, crc, data = records.parse_record(file[start : start + size])
             if crc >> 32:
                 raise ValueError("no checksum")
-        except (IndexError, ValueError):
+        except IndexError, ValueError:
             end = _find_next_frame(file, offset, used)
             yield Damage(file[offset:end], offset)
             offset, previous_crcs = end, ()

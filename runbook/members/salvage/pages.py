@@ -258,7 +258,7 @@ class Pages:
             deletes = head[REVISION_NAME.size] == ord("t")
             tag = REVISION_NAME.size + 1 if deletes else REVISION_NAME.size
             length, offset = varint(head, tag + 1)
-        except (struct.error, IndexError):
+        except struct.error, IndexError:
             return None
         end = start + offset + length
         is_named = mark == b"_" and 1 < revision < ENDLESS // 2

@@ -141,7 +141,7 @@ def _parse_known_runs(result: Result) -> KnownRuns | HostFailure:
 def _parse_json_object(text: str) -> dict[str, object]:
     try:
         value = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return value if isinstance(value, dict) else {}
 

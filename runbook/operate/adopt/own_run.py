@@ -60,7 +60,7 @@ def _ask_hosts(plan: Plan, plan_with_logins: Plan, without: Sequence[str]) -> Ru
     with contextlib.ExitStack() as stack:
         try:
             hosts = stack.enter_context(meant_run.connect(plan_with_logins, without))
-        except (UsageError, Refused):  # this machine has no way to the hosts
+        except UsageError, Refused:  # this machine has no way to the hosts
             return None
         listing = meant_run.list_runs(hosts, plan_with_logins, open_runs, without)
         meant = meant_run.find_meant_run(hosts, listing, open_runs) if listing.known_runs else None

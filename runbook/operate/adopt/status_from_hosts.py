@@ -37,7 +37,7 @@ LONGEST_SILENCE = 300.0
 """Seconds without a change in its directories after which a run does not count as in progress."""
 
 
-def watch_plan(plan: Plan, *, needs_hosts: bool = False) -> Generator[StatusReading, None, None]:
+def watch_plan(plan: Plan, *, needs_hosts: bool = False) -> Generator[StatusReading]:
     """Yield the status of the run that the plan means, again and again. Raises UsageError, HostLocked, Halted.
 
     Unless ``needs_hosts``, this machine's journals decide if no host answers.
@@ -47,7 +47,7 @@ def watch_plan(plan: Plan, *, needs_hosts: bool = False) -> Generator[StatusRead
     with contextlib.ExitStack() as stack:
         try:
             hosts = stack.enter_context(meant_run.connect(plan))
-        except (UsageError, Refused):  # this machine has no way to the hosts
+        except UsageError, Refused:  # this machine has no way to the hosts
             if not may_use_journals:
                 raise
             yield from _watch_without_hosts(plan)
@@ -65,7 +65,7 @@ def watch_plan(plan: Plan, *, needs_hosts: bool = False) -> Generator[StatusRead
             yield _with_runs_to_close(reading, others, listing)
 
 
-def watch_run(plan: Plan, run_id: str) -> Generator[StatusReading, None, None]:
+def watch_run(plan: Plan, run_id: str) -> Generator[StatusReading]:
     """Yield the status of this run on the plan's hosts, again and again. Raises UsageError, Halted."""
     with meant_run.connect(plan) as hosts:
         yield from _watch_on_hosts(hosts, plan, run_id)
@@ -160,7 +160,7 @@ def _read_if_owned_here(on_hosts: RunOnHosts) -> StatusReading | None:
     run = Run(state_path() / "runs" / on_hosts.id)
     try:
         reading = read_local_status(run)
-    except (RunbookError, OSError):
+    except RunbookError, OSError:
         return None
     if reading.history.is_outdated or on_hosts.choice.history.lines[-1] not in reading.history.lines:
         return None

@@ -35,7 +35,7 @@ def find_local_forks(members: Sequence[Node], store_url: str = "") -> Forks:
 def _list_local_forks(peer_urls: Collection[str], store_url: str) -> Iterator[Fork]:
     try:
         runs = all_runs() if (state_path() / "runs").is_dir() else []  # a preview creates nothing
-    except (RunbookError, OSError):
+    except RunbookError, OSError:
         return
     for run in runs[:_MAX_RUNS]:
         with contextlib.suppress(RunbookError, OSError):  # a damaged run
@@ -80,5 +80,5 @@ def _read_host(plan: Plan, node: Node, known: Forks) -> Forks:
     try:
         with contextlib.closing(HostStore(plan, node.name, fork_records.host_directory(node))) as directory:
             return fork_records.add_records(known, directory, directory.entries())
-    except (StoreTrouble, RunbookError):
+    except StoreTrouble, RunbookError:
         return known

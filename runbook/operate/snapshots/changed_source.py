@@ -32,7 +32,7 @@ def describe_change(plan: RestorePlan, history: RunHistory, run_sha256: str) -> 
         change = look.result()
     except NoneFits:
         change = "is gone, or no longer usable"
-    except (StoreTrouble, RunbookError, OSError):
+    except StoreTrouble, RunbookError, OSError:
         change = "cannot be read now"
     return f"the source {source.display_name} {change}" if change else ""
 
@@ -46,7 +46,7 @@ def is_unchanged(plan: RestorePlan, history: RunHistory, sha256: str) -> bool:
     look = run_in_thread(partial(_compare, plan, source.store, source.name, sha256, stamp))
     try:
         return ends_within(look, WAITS.source_proof) and not look.result()
-    except (NoneFits, StoreTrouble, RunbookError, OSError):
+    except NoneFits, StoreTrouble, RunbookError, OSError:
         return False
 
 

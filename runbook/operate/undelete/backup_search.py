@@ -146,7 +146,7 @@ def _look_in(
             (deletion,) = sources.find_deletions(replace(entry, source=source))
         except NotFound:
             continue
-        except (Refused, UsageError):
+        except Refused, UsageError:
             if source == place.newest:
                 raise
             continue  # the store has no log that reaches the deletion

@@ -54,7 +54,7 @@ def write_rejoin_plan(run: Run, history: RunHistory, plan: Plan) -> None:
         text = render_rejoin_plan(plan_path.read_bytes(), Path(base_dir), missing_nodes).encode()
         planfile.read(text, run.grow_plan_path, repairs=True)
         replace_file(run.grow_plan_path, text)
-    except (OSError, RunbookError):
+    except OSError, RunbookError:
         return  # the result still names the control planes that are missing
 
 

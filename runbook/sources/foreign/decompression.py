@@ -55,7 +55,7 @@ def _decompress_in_steps(stream: Stream, decompressor: Any, step: int) -> Iterat
             raise DamagedStream("is cut short")
         try:
             piece = decompressor.decompress(packed)
-        except (zlib.error, zstandard.ZstdError):
+        except zlib.error, zstandard.ZstdError:
             raise DamagedStream("is damaged") from None
         stream.read(len(packed) - len(decompressor.unused_data))
         yield piece
@@ -79,7 +79,7 @@ def _decompress_with_limit(
                 raise DamagedStream("is cut short")
         try:
             piece = decompressor.decompress(packed, _PIECE)
-        except (OSError, lzma.LZMAError):
+        except OSError, lzma.LZMAError:
             raise DamagedStream("is damaged") from None
         yield piece
     stream.read(given - len(decompressor.unused_data))

@@ -291,7 +291,7 @@ class _Search:
         with contextlib.ExitStack() as stack:
             try:
                 file = stack.enter_context(scratch.create_file(_measure_database(stream)))
-            except (NotBolt, OSError):
+            except NotBolt, OSError:
                 return database
             self._write_database(stream, entry, file, scratch.directory())
             database = database.with_content(file)

@@ -220,7 +220,7 @@ def _content(path: Path, wanted: Sequence[str]) -> Content:
 def _as_flaws(name: str, place: str = "") -> Iterator[None]:
     try:
         yield
-    except (Flawed, Locked):
+    except Flawed, Locked:
         raise
     except (Refused, Unsealable, NotBolt, FileChanged) as error:
         raise Flawed(name, flaws.flaw_from_error(error, place)) from error

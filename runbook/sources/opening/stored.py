@@ -55,12 +55,12 @@ class Backup:
         is_sealed = self.sidecar and (self.sidecar.stored.compressed or self.sidecar.stored.recipients)
         return store_file_url(self.store.url, self.entry.name, plain=not (packed_as or is_sealed))
 
-    def read_stored(self) -> Generator[bytes, None, None]:
+    def read_stored(self) -> Generator[bytes]:
         """Yield the file as the store has it, perhaps from an earlier command's download."""
         version, read = partial(self.store.version, self.entry.name), partial(self.store.read, self.entry.name)
         return shared_copy.download_once(self.place, self.entry.size, version, read)
 
-    def read_pieces(self) -> Generator[bytes, None, None]:
+    def read_pieces(self) -> Generator[bytes]:
         """Yield the file. Raises Unsealable if its size is not the listed one, so that no store can fill the disk."""
         received, size = 0, self.entry.size
         for piece in self.read_stored():

@@ -13,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, Any, TypeVar
+from typing import IO, Any
 
 from runbook.base import scratch
 from runbook.base.shell import load
@@ -37,7 +37,6 @@ MEASURE_SCRIPT = load(__file__, "measure", "copying.MEASURE")
 LARGE_FILE_BYTES = 4 * BLOCK
 """Bytes from which a file is kept for the next command, and a lost host is waited for."""
 _TRAILER_BYTES = 32
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -111,7 +110,7 @@ class HostFiles:
 
     def read_whole(
         self, path: str, local_parts: Callable[[HostFile], LocalParts | None] = lambda _: None
-    ) -> Generator[bytes, None, None]:
+    ) -> Generator[bytes]:
         """Yield all of a file, for a reader that needs no copy on this machine's disk."""
         (file,) = self.measure([path])
         yield from self.blocks(file, local_parts(file))
@@ -133,7 +132,7 @@ class HostFiles:
             for block in blocks:
                 _write(block, out)
 
-    def blocks(self, file: HostFile, local_parts: LocalParts | None = None) -> Generator[bytes, None, None]:
+    def blocks(self, file: HostFile, local_parts: LocalParts | None = None) -> Generator[bytes]:
         """Yield the used bytes of a file."""
         kept = self.kept_blocks(file.used)
         with progress.track(self._link.address.name, file.used) as transfer:
@@ -237,7 +236,7 @@ class HostFiles:
         with contextlib.closing(self._output(script_arguments)) as pieces:
             yield wire.unpack(pieces, kept.get)
 
-    def _retry(self, attempt: Callable[[], T], transfer: progress.Transfer | None = None) -> T:
+    def _retry[T](self, attempt: Callable[[], T], transfer: progress.Transfer | None = None) -> T:
         reconnect = self._make_reconnector(transfer)
         while True:
             try:
@@ -277,7 +276,7 @@ class HostFiles:
     def _answer(self, command: Command) -> Result:
         return remote_command.ask(self._link, [command])[0]
 
-    def _output(self, arguments: Sequence[str]) -> Generator[bytes, None, None]:
+    def _output(self, arguments: Sequence[str]) -> Generator[bytes]:
         return script_output(self._link, SEND_SCRIPT, arguments)
 
 
@@ -305,7 +304,7 @@ def _write(block: bytes, out: IO[bytes]) -> None:
         out.flush()
 
 
-def script_output(link: Link, script: str, arguments: Sequence[str]) -> Generator[bytes, None, None]:
+def script_output(link: Link, script: str, arguments: Sequence[str]) -> Generator[bytes]:
     """Yield blocks of output. Raises SourceError.
 
     The script first sends one frame, and waits for a line. It then runs one command with ``encrypted``.

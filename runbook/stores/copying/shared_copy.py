@@ -216,7 +216,7 @@ def keep_whole(cluster: str, name: str, metadata: bytes, path: Path) -> bool:
 
 def download_once(
     url: str, size: int, version: Callable[[], str], download: Callable[[], Iterator[bytes]]
-) -> Generator[bytes, None, None]:
+) -> Generator[bytes]:
     """Yield a store's file as it is stored: from the copy if that is of its ``version``, else as it is downloaded.
 
     Only a command that keeps copies uses one. The others, such as a drill, are to show what the store gives now.

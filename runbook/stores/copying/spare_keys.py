@@ -38,7 +38,7 @@ _FILE = "spare-keys-v1.json"
 _NONCE_BYTES = 12
 
 
-def fetch_secrets(plan: Plan, names: Collection[str] | None = None) -> Generator[tuple[str, bytes], None, None]:
+def fetch_secrets(plan: Plan, names: Collection[str] | None = None) -> Generator[tuple[str, bytes]]:
     """Yield the name and the secret of each member's host as it answers. Hosts that are named are all waited for."""
     nodes = [node for node in plan.members if names is None or node.name in names]
     links = [Link(Address.from_ssh(node.name, node.host, node.ssh)) for node in nodes]

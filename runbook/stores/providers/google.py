@@ -55,7 +55,7 @@ def _read_credentials_type(file: str) -> str:
     """Return the ``type`` in a file of credentials; "" if the file is missing or invalid, which the library reports."""
     try:
         return str(json.loads(Path(file).read_bytes())["type"])
-    except (OSError, ValueError, LookupError, TypeError):
+    except OSError, ValueError, LookupError, TypeError:
         return ""
 
 

@@ -217,7 +217,7 @@ def _with_config_maps(bundle: Bundle, snapshot: IO[bytes]) -> Bundle:
                 .optional_child("data")
                 .text(key, "")
             )
-        except (Refused, ParseError):
+        except Refused, ParseError:
             return ""
 
     return replace(

@@ -50,7 +50,7 @@ def is_owned_by(mirror: Json, node: Json) -> bool:
         references = mirror["metadata"].get("ownerReferences") or ()
         owners = [(owner.get("kind"), owner.get("name"), owner.get("uid")) for owner in references]
         return owners == [wanted] and mirror["spec"].get("nodeName") == name
-    except (TypeError, AttributeError, KeyError):
+    except TypeError, AttributeError, KeyError:
         return False
 
 
@@ -58,7 +58,7 @@ def restore_manifest(name: str, mirror: Json) -> Json:
     """Return the manifest of the static pod with this name. Raises ParseError."""
     try:
         manifest = without_additions(name, _as_sent_by_the_kubelet(mirror))
-    except (TypeError, AttributeError, KeyError, ValueError):
+    except TypeError, AttributeError, KeyError, ValueError:
         raise ParseError("it is not a valid pod") from None
     pod = pod_manifest.parse_manifest(json.dumps(manifest))
     if not all(container.image for container in (*pod.init_containers, *pod.containers)):

@@ -12,7 +12,7 @@ def _host_path_entries(pod: Any) -> list[dict[str, str]]:
     try:
         entries = [volume.get("hostPath") or {} for volume in pod["spec"]["volumes"]]
         return [entry for entry in entries if isinstance(entry.get("path"), str)]
-    except (AttributeError, KeyError, TypeError):
+    except AttributeError, KeyError, TypeError:
         return []
 
 

@@ -70,7 +70,7 @@ def _connect(url: str) -> PostResult:
             return PostResult(None)
     except TimeoutError:
         return PostResult(Fault.SILENT)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return PostResult(Fault.UNREACHABLE)
 
 
@@ -112,7 +112,7 @@ def _parse_retry_after(retry_after: str) -> float:
         return seconds
     try:
         return max(0.0, parsedate_to_datetime(retry_after).timestamp() - time.time())
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0.0
 
 

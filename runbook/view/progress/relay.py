@@ -16,7 +16,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
 from queue import SimpleQueue
-from typing import Generic, TextIO, TypeVar
+from typing import TextIO
 
 from runbook.base.errors import RunbookError
 from runbook.base.waits import WAITS
@@ -25,7 +25,6 @@ from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
 from runbook.view.progress.listener import ProgressView, RunStart
 
-T = TypeVar("T")
 MAX_ENTRIES = 4096
 """Maximum number of waiting entries."""
 MAX_BYTES = 4 * 1024 * 1024
@@ -36,7 +35,7 @@ MAX_DRAIN_SECONDS = 30.0
 """Maximum wait at the end in seconds, even if the reader is only slow."""
 
 
-class DropQueue(Generic[T]):
+class DropQueue[T]:
     """A bounded queue with a thread that takes its entries in order; ``put`` never blocks.
 
     ``take`` may block, and its exceptions are ignored. ``missed`` is called from the same thread with the number of

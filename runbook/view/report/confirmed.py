@@ -62,7 +62,7 @@ def find_confirmed_summary(history: RunHistory) -> ConfirmedSummary | None:
             datetime.fromisoformat(at),
             on_fresh_hosts=history.is_on_fresh_hosts,
         )
-    except (AttributeError, KeyError, TypeError, ValueError):  # an adopted journal's findings may have any form
+    except AttributeError, KeyError, TypeError, ValueError:  # an adopted journal's findings may have any form
         return None
     source = history.header.get(STORE_SNAPSHOT_URL_FIELD) or history.header.get("snapshot", "")
     return ConfirmedSummary(at, [_cluster_row(history), SummaryRow("Source", str(source)), *rows])

@@ -36,7 +36,7 @@ def _git(*words):
     """Return what git prints; "" if it fails, or is missing."""
     try:
         done = subprocess.run(["git", *map(str, words)], capture_output=True, text=True, check=False, timeout=120)
-    except (FileNotFoundError, subprocess.TimeoutExpired):
+    except FileNotFoundError, subprocess.TimeoutExpired:
         return ""
     return done.stdout.strip() if done.returncode == 0 else ""
 
@@ -70,7 +70,7 @@ class Release:
 
     def python(self):
         """Return the Python of the release's environment, which is made on first use. Raises NoHistory."""
-        home = cache_dir() / "releases" / f"{self.commit[:12]}-{sys.implementation.cache_tag}"
+        home = cache_dir() / "releases" / self.commit[:12]
         home.parent.mkdir(parents=True, exist_ok=True)
         python = home / "venv/bin/python"
         with open(f"{home}.lock", "w") as lock:
@@ -78,13 +78,16 @@ class Release:
             if not ((home / "ready").exists() and python.exists()):
                 shutil.rmtree(home, ignore_errors=True)
                 source = self.check_out(home / "source")
-                uv("venv", "--quiet", "--python", sys.executable, home / "venv")
+                uv("venv", "--quiet", "--python", PYTHONS_OF_RELEASES, home / "venv")
                 pinned = ("--constraint", source / self.locked)
                 uv("pip", "install", "--quiet", "--python", python, *pinned, f"git+{source.as_uri()}@{self.commit}")
                 shutil.rmtree(source)
                 (home / "ready").touch()
         return python
 
+
+PYTHONS_OF_RELEASES = ">=3.11,<3.15"
+"""The packages that the releases have locked have wheels for these versions."""
 
 FIRST = Release("0.1.0", "465b10bfe23566ecef45bf18696d26b4e07de2fc", "constraints.txt", "runbook.journal")
 SECOND = Release("0.2.0", "9968abf940e90ed816ab6470ac91c3e483aa7fd6", "requirements.txt", "runbook.runs.journal")

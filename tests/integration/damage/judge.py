@@ -136,7 +136,7 @@ def undetectable(case: Case, place: Path, built: Content, wrong: set[bytes]) -> 
     try:
         real, damaged = Content(case.victim.read(DATABASE)), Content((place / DATABASE).read_bytes())
         damaged.check_history()
-    except (Malformed, FileNotFoundError):
+    except Malformed, FileNotFoundError:
         return ""
     if (real.index, real.revision, real.compacted) != (damaged.index, damaged.revision, damaged.compacted):
         return ""

@@ -110,5 +110,5 @@ def _memory(pid: int) -> int:
     """Resident kB."""
     try:
         return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * 4
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return 0

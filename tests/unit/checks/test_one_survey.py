@@ -43,7 +43,7 @@ class Hosts(FakeHosts):
     def _answer(self, n, command):
         try:
             return super()._answer(n, command)
-        except (AssertionError, ValueError):
+        except AssertionError, ValueError:
             return Result(1)
 
     def sent(self):

@@ -579,7 +579,7 @@ def test_garbled_answers_give_a_plan_or_a_clean_error(seed: int) -> None:
     ]
     try:
         text, plan = write_and_load([Odd(name, **more, **live) for name, live in zip(IPS, alive, strict=True)])
-    except (Refused, HostLocked, PlanErrors):
+    except Refused, HostLocked, PlanErrors:
         return
     assert plan.nodes
     assert all(c.isprintable() or c == "\n" for c in text)

@@ -37,7 +37,7 @@ def flipped(data: bytes) -> bytes:
         changed = data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :]
         try:
             gzip.decompress(changed)
-        except (gzip.BadGzipFile, EOFError, zlib.error):
+        except gzip.BadGzipFile, EOFError, zlib.error:
             return changed
     raise ValueError("no bit of this file counts")
 

@@ -335,7 +335,7 @@ def test_any_text_of_a_host_is_read_or_refused(text: str) -> None:
     for reader in READERS.values():
         try:
             reader(text)
-        except (ParseError, NoSidecar):
+        except ParseError, NoSidecar:
             continue
     with contextlib.suppress(ParseError):
         pod_manifest.parse_manifest(text)

@@ -86,7 +86,7 @@ def test_a_manifest_keeps_its_mode_but_not_the_label_of_its_copy(host):
         file.chmod(0o640)
         try:
             os.setxattr(file, "user.label", b"var_lib_t")
-        except (AttributeError, OSError):
+        except AttributeError, OSError:
             pytest.skip("needs extended attributes")
     host.start()
     assert "user.label" not in os.listxattr(host.manifest)

@@ -48,7 +48,9 @@ def test_the_first_certificate_to_expire_is_shown_in_twelve_lines():
         return replace(host, certificates=replace(own, files=tuple(files)))
 
     facts = healthy_facts()
-    history = replay(replace(facts, hosts=tuple(map(expiring, facts.hosts, (28, 1, 9)))), Path("facts.json"))
+    history = replay(
+        replace(facts, hosts=tuple(map(expiring, facts.hosts, (28, 1, 9), strict=True))), Path("facts.json")
+    )
     risks = {problem.host: problem.evidence for problem in history.situation.analysis.roots}
     assert f"{risks['m2']} (also, with different numbers, on m1, m3)" in last_screen(history)
     assert TERMINAL.count_rows(history.text(TERMINAL).splitlines()) <= 12

@@ -3,23 +3,25 @@
 from __future__ import annotations
 
 from runbook.cluster import repair_files
-from runbook.cluster.commands import AnyAction, guarded, script
+from runbook.cluster.commands import guarded, script
 from runbook.model.hidden_directories import HiddenDirectory, repair_tag
-from runbook.model.step import Command, Target
+from runbook.model.step import Action, Command, Target
 from runbook.procedures.etcd.repair import scripts
 
 
-def only_with_data(target: Target, action: AnyAction, *, otherwise: str = "fail") -> AnyAction:
+def only_with_data[AnyAction: (Command, Action)](
+    target: Target, action: AnyAction, *, otherwise: str = "fail"
+) -> AnyAction:
     """Return the action so that it runs only if the member has a write-ahead log."""
     return guarded(action, scripts.WITH_DATA, repair_files.wal_directory(target.node), otherwise)
 
 
-def only_without_data(target: Target, action: AnyAction) -> AnyAction:
+def only_without_data[AnyAction: (Command, Action)](target: Target, action: AnyAction) -> AnyAction:
     """Return the action so that it runs only if the member has no write-ahead log."""
     return guarded(action, scripts.WITHOUT_DATA, repair_files.wal_directory(target.node))
 
 
-def only_if_key_lost(target: Target, action: AnyAction) -> AnyAction:
+def only_if_key_lost[AnyAction: (Command, Action)](target: Target, action: AnyAction) -> AnyAction:
     """Return the action so that it runs only if etcd has lost one of its keys."""
     etcd_pki_dir, *_ = repair_files.certificate_directories(target.node)
     return guarded(action, scripts.WITHOUT_KEY, etcd_pki_dir)

@@ -44,7 +44,7 @@ class _ClusterIdentity:
                 create_revision=int(key_value.get("create_revision", 0)),
                 version=int(key_value.get("version", 0)),
             )
-        except (ValueError, LookupError, TypeError, AttributeError):
+        except ValueError, LookupError, TypeError, AttributeError:
             raise untrusted.ParseError("etcd's answer for the namespace kube-system cannot be read") from None
 
     def is_same_cluster_as(self, earlier: _ClusterIdentity) -> bool:

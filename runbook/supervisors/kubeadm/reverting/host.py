@@ -231,7 +231,7 @@ class ManifestHost:
         """Return the bytes that etcd compares with its quota; 0 if there is no readable database."""
         try:
             return remote_database.open_remote_database(self._ask, f"{data_dir}/member/snap/db").meta.size
-        except (NotBolt, remote_reader.Unreadable):
+        except NotBolt, remote_reader.Unreadable:
             return 0
 
     def position(self, data_dir: str) -> Position | None:
@@ -240,5 +240,5 @@ class ManifestHost:
         try:
             at_once = remote_database.ask_position(self._ask, path)
             return at_once or position_of(remote_database.open_remote_database(self._ask, path))
-        except (NotBolt, remote_reader.Unreadable):
+        except NotBolt, remote_reader.Unreadable:
             return None

@@ -6,5 +6,5 @@ saved=$1
 shift
 for name in "$@"; do
   [ ! -e "$saved/.$name.held" ] || continue
-  rm -rf -- "$saved/.$name" "$saved/.$name.files" "$saved/.$name.dependents" "${saved:?}/$name" || exit 1
+  rm -rf -- "${saved:?}/.${name:?}" "$saved/.$name.files" "$saved/.$name.dependents" "${saved:?}/$name" || exit 1
 done
