@@ -10,6 +10,7 @@ import shutil
 import sys
 import tarfile
 import tempfile
+import urllib.error
 import urllib.request
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -129,6 +130,8 @@ def _download(release: Release, folder: Path) -> None:
                 Path(work, name).chmod(0o755)
                 Path(work, name).replace(folder / name)
     except (OSError, http.client.HTTPException) as error:
+        if isinstance(error, urllib.error.HTTPError):
+            error.close()
         raise MissingProgram(f"{url} cannot be downloaded ({getattr(error, 'reason', error)}). {remedy}") from error
 
 

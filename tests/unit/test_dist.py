@@ -28,7 +28,7 @@ def test_the_source_archive_is_repacked_with_any_supported_python(tmp_path):
 def test_an_old_python_is_told_the_cause_and_a_way_out(monkeypatch):
     with monkeypatch.context() as patch:
         patch.setattr(sys, "version_info", (3, 9, 18))
-        with pytest.raises(SystemExit, match=r"(?s)3\.11 or newer.*dist/runbook"):
+        with pytest.raises(SystemExit, match=r"(?s)3\.15 or newer.*dist/runbook"):
             runpy.run_path(str(dist.ROOT / "setup.py"))
 
 

@@ -10,6 +10,7 @@ import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import takewhile
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
@@ -86,7 +87,8 @@ def identify(files: Sequence[File], published: Mapping[str, bytes]) -> FoundKeys
 
 def _closeness(path: str, other: str) -> int:
     """Return how many directories two files have in common."""
-    return len(posixpath.commonprefix([path.split("/")[:-1], other.split("/")[:-1]]))
+    pairs = zip(path.split("/")[:-1], other.split("/")[:-1], strict=False)
+    return len(list(takewhile(lambda pair: pair[0] == pair[1], pairs)))
 
 
 @dataclass(frozen=True)

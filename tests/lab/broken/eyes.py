@@ -11,7 +11,6 @@ import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
-from os.path import commonprefix
 from pathlib import Path
 
 from runbook.lab import Lab
@@ -117,7 +116,7 @@ def undamaged(earlier: Iterable[dict[Path, bytes]], now: dict[Path, bytes]) -> f
     damaged = set()
     for look in earlier:
         for file in look.keys() - damaged:  # a later look has the damage too, and so shows no change
-            kept[file] = commonprefix([look[file], now.get(file, b"")])  # noqa: RUF071 - bytes, not paths
+            kept[file] = _common_start(look[file], now.get(file, b""))
             if kept[file] != look[file]:
                 damaged.add(file)
     return _values(kept.values())
@@ -186,3 +185,8 @@ def state(lab: Lab, patience: float) -> State:
         missing=sorted(set().union(*(one["missing"] for one in found.values()))),
         values=frozenset(set.intersection(*(one["values"] for one in found.values()))),
     )
+
+
+def _common_start(one: bytes, other: bytes) -> bytes:
+    differences = (index for index, (a, b) in enumerate(zip(one, other, strict=False)) if a != b)
+    return one[: next(differences, len(other))]
