@@ -14,7 +14,7 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.guest.jsonhttp import Client, client_context
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.lab_follower import await_shipped, metric, running_follower
 from tests.support.members import b64
 
@@ -35,7 +35,7 @@ def ssh_seconds(root: Path) -> float:
     return sum(int(ticks) for pid in filter(counts, rows) for ticks in rows[pid][1][11:15]) / os.sysconf("SC_CLK_TCK")
 
 
-def measure(responder: BackupResponder) -> None:
+def measure(responder: LabDriver) -> None:
     root = Path(f"/proc/{responder.lab.host_pid('m1')}/root")
     ca, cert, key = (f"{root}/etc/kubernetes/pki/etcd/{name}" for name in ("ca.crt", "server.crt", "server.key"))
 
@@ -61,7 +61,7 @@ def main() -> None:
     lab = Lab.up(f"follow-{os.getpid()}", nodes=1)
     try:
         with tempfile.TemporaryDirectory() as home:
-            responder = BackupResponder(lab, Path(home))
+            responder = LabDriver(lab, Path(home))
             responder.store.mkdir()
             responder.write_backup(metrics=home)
             with running_follower(responder):

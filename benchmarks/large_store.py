@@ -18,7 +18,7 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.members.followed import restoring
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.memory_store import MemoryStore
 from tests.support.mock_store import Answer, MockStore, Request, running_mock_store
 
@@ -70,7 +70,7 @@ def choose(home: Path, count: int) -> float:
 def save(lab: Lab, home: Path, count: int) -> float:
     """Return the seconds of a save that prunes one snapshot. The first one on a machine fills the cache."""
     home.mkdir()
-    responder = BackupResponder(lab, home)
+    responder = LabDriver(lab, home)
     seconds = []
     with bucket(home, count, with_log=False) as mock:
         keep = {"last": count, "daily": 0, "weekly": 0, "monthly": 0}

@@ -28,8 +28,8 @@ from runbook.lab.fill import connect_etcd
 from runbook.lab.health import api_client
 from tests.cluster.real.members import RUIN_DATABASE
 from tests.cluster.real.power_cut import RUIN_LOG
-from tests.lab.kit import LabResponder
 from tests.support import production_data
+from tests.support.driver.lab import LabDriver
 from tests.support.large_cluster import (
     STOP,
     content_hash,
@@ -63,7 +63,7 @@ class Spent:
     memory: float
 
 
-class Bench(LabResponder):
+class Bench(LabDriver):
     def fill(self, mb: float) -> None:
         began = time.monotonic()
         size = production_data.fill(self.lab, mb, seed=int(mb))

@@ -20,13 +20,13 @@ from tests.cluster.real.cluster import TOOK, not_ready, up
 from tests.cluster.real.fresh_hosts import write_plan
 from tests.cluster.real.judge import eventually
 from tests.cluster.real.lab import Part, down
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.schedules import LabS3
+from tests.support.driver.real import RealDriver
 
 GOAL = 2.0
 
 
-def rebuilt(responder: RealResponder, s3: LabS3) -> float:
+def rebuilt(responder: RealDriver, s3: LabS3) -> float:
     """Return the seconds from `init --fresh-hosts` until the run has ended, and all nodes are Ready."""
     whole = Lab(responder.lab.name)
     os.environ.update(s3.variables, AWS_ENDPOINT_URL=s3.endpoint, RUNBOOK_AGE_IDENTITY=str(responder.identity))
@@ -54,7 +54,7 @@ def main() -> int:
         held.callback(s3.kill)
         lab.in_operator(s3.make_bucket)
         with contextlib.redirect_stdout(io.StringIO()):
-            ours = rebuilt(RealResponder(lab, Path(home)), s3)
+            ours = rebuilt(RealDriver(lab, Path(home)), s3)
         theirs = float((lab.dir / TOOK).read_text())
         print(f"runbook takes {ours:.1f} s: {ours / theirs:.2f} of kubeadm's {theirs:.1f} s (goal {GOAL})", flush=True)
     return int(ours > GOAL * theirs)

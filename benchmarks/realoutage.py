@@ -32,8 +32,8 @@ from tests.cluster.real.cluster import is_serving
 from tests.cluster.real.judge import eventually, new_pods
 from tests.cluster.real.lab import NAME
 from tests.cluster.real.power_cut import cut_power
-from tests.cluster.real.responder import RealResponder, config
 from tests.integration.compat.releases import LAST
+from tests.support.driver.real import RealDriver, config
 
 SCRIPT = Path(__file__).with_name("parallel_baseline.sh")
 DEAD_FOR = 45.0
@@ -59,7 +59,7 @@ GOALS = (
 """What is compared, the two figures, and the highest ratio of their medians."""
 
 Figures = dict[str, float]
-Way = Callable[[RealResponder, str], Figures]
+Way = Callable[[RealDriver, str], Figures]
 
 
 def main(argv: list[str]) -> int:
@@ -86,13 +86,13 @@ def main(argv: list[str]) -> int:
 
 
 @contextlib.contextmanager
-def prepared_desk() -> Iterator[RealResponder]:
+def prepared_desk() -> Iterator[RealDriver]:
     lab = Lab(NAME)
     if not lab.is_up:
         raise SystemExit("the real cluster is not up: `make real-up` boots it")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory(dir="/var/tmp") as home:
-        responder = RealResponder(lab, Path(home))
+        responder = RealDriver(lab, Path(home))
         with contextlib.redirect_stdout(io.StringIO()):
             prepare(responder)
         yield responder
@@ -117,7 +117,7 @@ def on_nodes(lab: Lab, *argv: str) -> None:
         lab.exec(host.name, argv, check=True)
 
 
-def write_plan(responder: RealResponder) -> None:
+def write_plan(responder: RealDriver) -> None:
     responder.furnish()
     responder.lab.snapshot(responder.snapshot)
     responder.runbook("init", *responder.hosts(), "--snapshot", responder.snapshot, "-o", responder.plan)
@@ -126,7 +126,7 @@ def write_plan(responder: RealResponder) -> None:
     responder.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
 
 
-def prepare(responder: RealResponder) -> None:
+def prepare(responder: RealDriver) -> None:
     """What is done in quiet times: runbook's plan, and the script's tools. runbook does not find those."""
     lab = responder.lab
     write_plan(responder)
@@ -137,7 +137,7 @@ def prepare(responder: RealResponder) -> None:
         lab.exec("operator", copy, timeout=300, check=True)
 
 
-def measured(responder: RealResponder, way: Way, state: str) -> Figures:
+def measured(responder: RealDriver, way: Way, state: str) -> Figures:
     """One restore. It counts only if every API server has the snapshot's data, and every node starts a new pod."""
     lab = responder.lab
     with contextlib.redirect_stdout(io.StringIO()):
@@ -159,7 +159,7 @@ def timed(action: Callable[[], object]) -> float:
     return time.monotonic() - begun
 
 
-def restored(responder: RealResponder, name: str, command: Callable[[], object]) -> Figures:
+def restored(responder: RealDriver, name: str, command: Callable[[], object]) -> Figures:
     """The command's time, and the longest time without an answer. For a dead cluster, that begins with the command."""
     with Client(responder.lab) as client:
         took = timed(command)
@@ -167,7 +167,7 @@ def restored(responder: RealResponder, name: str, command: Callable[[], object])
     return {f"{name} command": took, f"{name} outage": client.outage}
 
 
-def kill(responder: RealResponder, meanwhile: Callable[[], Figures] = dict) -> Figures:
+def kill(responder: RealDriver, meanwhile: Callable[[], Figures] = dict) -> Figures:
     """Destroy all data, and let the cluster settle in that state."""
     responder.destroy()
     over = time.monotonic() + DEAD_FOR
@@ -179,7 +179,7 @@ def kill(responder: RealResponder, meanwhile: Callable[[], Figures] = dict) -> F
     return figures
 
 
-def bring_into(responder: RealResponder, state: str, meanwhile: Callable[[], Figures] = dict) -> Figures:
+def bring_into(responder: RealDriver, state: str, meanwhile: Callable[[], Figures] = dict) -> Figures:
     """Break the cluster, unless it shall be healthy. ``meanwhile`` is called while a dead one settles."""
     if state == "dead":
         return kill(responder, meanwhile)
@@ -188,7 +188,7 @@ def bring_into(responder: RealResponder, state: str, meanwhile: Callable[[], Fig
     return {}
 
 
-def with_runbook(responder: RealResponder, state: str) -> Figures:
+def with_runbook(responder: RealDriver, state: str) -> Figures:
     def asked() -> Figures:
         triage = ("triage", *responder.hosts(), "--snapshot", responder.snapshot)
         return {"dead checks": timed(responder.warnings), "dead triage": timed(lambda: responder.runbook(*triage))}
@@ -199,13 +199,13 @@ def with_runbook(responder: RealResponder, state: str) -> Figures:
     return figures | run_on_a_terminal(responder, f"{state} runbook", sys.executable)
 
 
-def with_last_release(responder: RealResponder, state: str) -> Figures:
+def with_last_release(responder: RealDriver, state: str) -> Figures:
     python = LAST.python()
     bring_into(responder, state)
     return run_on_a_terminal(responder, f"{state} release", python)
 
 
-def run_on_a_terminal(responder: RealResponder, name: str, python: str | Path) -> Figures:
+def run_on_a_terminal(responder: RealDriver, name: str, python: str | Path) -> Figures:
     figures = restored(responder, name, lambda: responder.on_a_terminal(responder.plan, python=python))
     journal = responder.lines()
     figures[f"{name} prompt"] = responder.asked_after
@@ -216,7 +216,7 @@ def run_on_a_terminal(responder: RealResponder, name: str, python: str | Path) -
     return figures
 
 
-def with_script(responder: RealResponder, state: str) -> Figures:
+def with_script(responder: RealDriver, state: str) -> Figures:
     lab = responder.lab
     bring_into(responder, state)
     argv = [str(SCRIPT), str(lab.ssh_config), str(responder.snapshot), secrets.token_hex(8)]

@@ -22,11 +22,11 @@ from tests.cluster.real.api import Api
 from tests.cluster.real.cluster import is_serving, join_config, kubeadm, not_ready
 from tests.cluster.real.judge import eventually
 from tests.cluster.real.lab import NAME
-from tests.cluster.real.responder import RealResponder
 from tests.lab.repairkit import plan
+from tests.support.driver.real import RealDriver
 
 
-def with_runbook(responder: RealResponder) -> float:
+def with_runbook(responder: RealDriver) -> float:
     file, begun = plan(responder, {"replace": responder.lab.nodes[2].name}), time.monotonic()
     responder.runbook("run", file, "--yes")
     took = until_serving(responder.lab, begun)
@@ -34,7 +34,7 @@ def with_runbook(responder: RealResponder) -> float:
     return took
 
 
-def with_kubeadm(responder: RealResponder) -> float:
+def with_kubeadm(responder: RealDriver) -> float:
     lab, first, host = responder.lab, responder.lab.nodes[0], responder.lab.nodes[2]
     key, token, begun = secrets.token_hex(32), f"{secrets.token_hex(3)}.{secrets.token_hex(8)}", time.monotonic()
     members.reset(lab, host)
@@ -66,7 +66,7 @@ def main(argv: list[str]) -> int:
             for way in (with_runbook, with_kubeadm)[:: -1 if number % 2 else 1]:
                 eventually("all nodes are Ready", lambda: not_ready(lab))
                 with contextlib.redirect_stdout(io.StringIO()):
-                    seen[way].append(way(RealResponder(lab, Path(home))))
+                    seen[way].append(way(RealDriver(lab, Path(home))))
                 print(f"{way.__name__}: {seen[way][-1]:.1f} s", flush=True)
     ratio = median(seen[with_runbook]) / median(seen[with_kubeadm])
     print(f"runbook takes {ratio:.2f} of kubeadm's time")

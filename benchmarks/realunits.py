@@ -19,10 +19,10 @@ from runbook.lab import Lab
 from tests.cluster.real import kubespray
 from tests.cluster.real.cluster import up
 from tests.cluster.real.lab import NAME, down
-from tests.cluster.real.responder import RealResponder
+from tests.support.driver.real import RealDriver
 
 
-def restore(responder: RealResponder, name: str) -> dict[str, float]:
+def restore(responder: RealDriver, name: str) -> dict[str, float]:
     figures = restored(responder, name, lambda: responder.runbook("run", responder.plan, "--yes"))
     responder.runbook("finish", "--yes")
     return figures
@@ -31,7 +31,7 @@ def restore(responder: RealResponder, name: str) -> dict[str, float]:
 def outage(lab: Lab, name: str, rounds: int) -> float:
     """Restore the healthy cluster so many times. Return the median of the seconds in which a client got no answer."""
     with tempfile.TemporaryDirectory(dir="/var/tmp") as home:
-        responder = RealResponder(lab, Path(home))
+        responder = RealDriver(lab, Path(home))
         with contextlib.redirect_stdout(io.StringIO()):
             write_plan(responder)
         seen = [measured(responder, restore, name)[f"{name} outage"] for _ in range(rounds)]

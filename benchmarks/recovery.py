@@ -13,7 +13,7 @@ from pathlib import Path
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
 from runbook.lab.guest.etcdkv import b64
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.wal import new_cluster_log, put
 
 OBJECT = 4000
@@ -61,7 +61,7 @@ def fill(lab: Lab, count: int, batch: int) -> None:
             etcd.call("/v3/kv/txn", {"success": [{"request_put": {"key": key, "value": value}} for key in keys]})
 
 
-def restores(responder: LabResponder) -> None:
+def restores(responder: LabDriver) -> None:
     responder.lab.in_operator(lambda: fill(responder.lab, 122_000, 100))
     responder.take_snapshot()
     responder.lab.in_operator(lambda: fill(responder.lab, 5000, 1))
@@ -84,7 +84,7 @@ def main() -> None:
         print(f"320 MB of log, verified and copied: {measured('-c', READ, home)}")
         lab = Lab.up(f"bench-{os.getpid()}", nodes=3)
         try:
-            restores(LabResponder(lab, Path(home)))
+            restores(LabDriver(lab, Path(home)))
         finally:
             lab.down()
 

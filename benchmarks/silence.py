@@ -10,7 +10,7 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.view.progress import waiting
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.terminal_run import QUESTION, typed_run
 
 
@@ -19,7 +19,7 @@ def main(mib: int) -> None:
     lab = Lab.up(f"bench-{os.getpid()}", nodes=1, disk="12g")
     try:
         with tempfile.TemporaryDirectory() as home:
-            responder = LabResponder(lab, Path(home))
+            responder = LabDriver(lab, Path(home))
             lab.fill(mb=mib)
             responder.write_plan()
             responder.take_snapshot()

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from benchmarks.recovery import fill
 from runbook.lab import Lab
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.lab_recovery import kill_etcd
 
 RELEASED = "9968abf"
@@ -59,7 +59,7 @@ def main():
         programs = {RELEASED: released(Path(home, "released")), "this checkout": ROOT}
         lab = Lab.up(f"bench-{os.getpid()}", nodes=3)
         try:
-            responder = LabResponder(lab, Path(home))
+            responder = LabDriver(lab, Path(home))
             lab.in_operator(lambda: fill(lab, 122_000, 100))
             lab.in_operator(lambda: fill(lab, 5000, 1))
             if options.running:

@@ -21,7 +21,7 @@ from benchmarks import realoutage
 from benchmarks.steps import began_at
 from runbook.lab import Lab
 from tests.integration.compat.releases import EIGHTH, SEVENTH
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 
 ONE_TIMEOUT = 15.0
 GOALS = (
@@ -118,7 +118,7 @@ def measure_lab(rounds, only):
     lab = Lab.up(f"bench-{os.getpid()}", nodes=3)
     try:
         with tempfile.TemporaryDirectory() as home:
-            bench = Bench(responder := LabResponder(lab, Path(home)), rounds)
+            bench = Bench(responder := LabDriver(lab, Path(home)), rounds)
             lab.fill()
             responder.write_plan()
             responder.take_snapshot()

@@ -12,7 +12,7 @@ from benchmarks.commands.objects import Stored, make_objects
 from benchmarks.commands.rows import Bench, Row, Trial
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 
 WRITERS = 8
 STOP_KUBERNETES = "systemctl stop kubelet; crictl stop $(crictl ps -q --name kube-)"
@@ -40,7 +40,7 @@ def prepare_history(bench: Bench, shell: Shell, size: int) -> Iterator[Trial]:
         lab = Lab.up(name, nodes=1)
         lab.exec("m1", ["sh", "-ec", STOP_KUBERNETES], check=True)
         create_objects(lab, list(make_objects(bench.seed, size)))
-        plan = LabResponder(lab, shell.home).write_plan()
+        plan = LabDriver(lab, shell.home).write_plan()
 
         def list_changes(**program: object) -> Cost:
             cost = shell.runbook("history", plan, "--all", **program)

@@ -21,7 +21,7 @@ from benchmarks.commands.rows import OURS, RELEASE, Bench, Goal, Row, Trial, Way
 from benchmarks.realoutage import prepared_desk
 from runbook.lab import Lab
 from tests.cluster.real.judge import eventually, servers_not_ready
-from tests.cluster.real.responder import RealResponder
+from tests.support.driver.real import RealDriver
 
 QUESTIONS = """set -e; pki=/etc/kubernetes/pki/etcd
 crictl ps -a
@@ -36,7 +36,7 @@ SETTLING_SECONDS = 60
 TRACE = "/opt/backup/programs"
 
 
-def open_desk(bench: Bench) -> RealResponder:
+def open_desk(bench: Bench) -> RealDriver:
     """Return a responder with a plan. A silent host stays off until the benchmark ends."""
     responder = bench.held.enter_context(prepared_desk())
     if bench.silent_host:

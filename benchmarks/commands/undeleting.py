@@ -23,8 +23,8 @@ from benchmarks.commands.rows import OURS, Bench, Goal, Row, Trial
 from benchmarks.steps import measure_steps
 from runbook.lab import Lab
 from tests.cluster.real.lab import NAME
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.real_api import kubectl, real_api
+from tests.support.driver.lab import LabDriver
 
 SETUP_LANES = 4
 FIELDS = "{.items[*].data}{.items[*].metadata.managedFields[*]['manager','operation','fieldsV1']}"
@@ -71,7 +71,7 @@ def measure_kubectl(lab: Lab, manifests: list[str], *words: str) -> Cost:
 def measure_runbook(lab: Lab, parent: Path, *words: str) -> Cost:
     """Run the command in a new state directory, and finish its run. The cost's details are the phases."""
     shell = Shell(Path(tempfile.mkdtemp(dir=parent)))
-    responder = Responder(lab, shell.home)
+    responder = LabDriver(lab, shell.home)
     began = time.time()
     try:
         cost = shell.runbook(*words, *responder.logins(), "--yes")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import time
 from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
@@ -13,34 +12,15 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
-from runbook.lab.errors import LabError
 from runbook.lab.guest import wire
 from runbook.lab.guest.kubelet import MANIFESTS, static_uid, uid_of
 from runbook.lab.layout import Host
-from tests.lab.kit import LabResponder
-from tests.support.patience import scale_seconds
+from tests.support.driver.lab import LabDriver
+from tests.support.patience import eventually, scale_seconds
 
 NAME = f"test-{os.getpid()}"
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 SSHD_LISTENS = "ss -Hltn '( sport = :22 )' | grep -q ."
-
-
-def eventually(what: str, holds: Callable[[], object], within: float = 90.0, every: float = 0.1) -> None:
-    """Wait until it holds, for so many seconds of an ordinary machine; fail, saying what, where it does not.
-
-    A command that fails on a host means "not yet": what is waited for may not answer before then.
-    """
-    within = scale_seconds(within)
-    limit = time.monotonic() + within
-    while True:
-        failure = ""
-        try:
-            if holds():
-                return
-        except LabError as error:
-            failure = f" ({error})"
-        assert time.monotonic() < limit, f"after {within:g} s still not: {what}{failure}"
-        time.sleep(every)
 
 
 def kubelet(lab: Lab, host: Host, verb: str) -> None:
@@ -125,9 +105,9 @@ def m1(lab: Lab) -> Host:
 
 
 @pytest.fixture
-def responder(lab: Lab, tmp_path: Path) -> LabResponder:
+def responder(lab: Lab, tmp_path: Path) -> LabDriver:
     """A responder at the shared lab, with a state directory of the test's own."""
-    return LabResponder(lab, tmp_path)
+    return LabDriver(lab, tmp_path)
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ import json
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tests.lab.kit import LabResponder
 from tests.support import seeds
+from tests.support.driver.lab import LabDriver
 
 Moment = tuple[str, ...]
 """A step that is done, or a step and, last, the number of its command that has ended. () is no moment."""
@@ -32,7 +32,7 @@ class Moments:
     drawn: list[tuple[int, int]] = field(default_factory=list)
     """The numbers of a step and of its command."""
 
-    def draw(self, responder: LabResponder, plan: Path) -> None:
+    def draw(self, responder: LabDriver, plan: Path) -> None:
         """Draw commands from the plan's preview, once. Of a repair, only its own steps count: their IDs have a dash."""
         if self.part != SEEDED or self.drawn:
             return

@@ -16,7 +16,7 @@ from pathlib import Path
 from runbook.lab import Lab
 from runbook.lab.handle import OPERATOR
 from runbook.lab.layout import Host
-from tests.lab.conftest import eventually
+from tests.support.patience import eventually
 from tests.support.ssh_policies import POLICY, RED_HAT
 
 HOSTS = ("--host", "cp1", "--host", "cp2", "--host", "cp3")

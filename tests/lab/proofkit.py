@@ -26,8 +26,7 @@ from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, Ssh, Wo
 from runbook.model.states import HostAnswer, ProbeVerdict, judge_answer
 from runbook.model.step import Action, Command, Probe, Question, Result, RunInputs, Target
 from runbook.model.transport import Claim
-from tests.lab.conftest import eventually
-from tests.support.patience import PATIENT
+from tests.support.patience import PATIENT, eventually
 
 MANIFESTS = "/etc/kubernetes/manifests"
 DATA = "/var/lib/etcd"

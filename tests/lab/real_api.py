@@ -15,7 +15,7 @@ from runbook.drill.level_cluster import ENCRYPTION_CONFIG_PATH, install
 from runbook.lab import Lab
 from tests.cluster.real.building import program
 from tests.cluster.real.releases import DEFAULT
-from tests.lab.conftest import eventually
+from tests.support.patience import eventually
 
 ADMIN = "--kubeconfig=/etc/kubernetes/admin.conf"
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"

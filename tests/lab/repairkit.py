@@ -14,8 +14,9 @@ from typing import Any
 import yaml
 
 from runbook.lab.fill import connect_etcd
-from tests.lab.faults.triage.damage import NAMESPACE, do, takes_writes
-from tests.lab.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import do
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import NAMESPACE, takes_writes
 
 MANIFESTS = "/etc/kubernetes/manifests"
 LEFT = f"find /var/lib/etcd {MANIFESTS} /var/lib -maxdepth 1 -name '.lab-*' -o -name '*-runbook*' -o -name '.*.yaml*'"
@@ -24,7 +25,7 @@ SSH_CLIENT = os.environ.get("RUNBOOK_TEST_SSH") or "auto"
 """The release gate gives each sweep of kills another one."""
 
 
-def plan(responder: Responder, *repair: dict[str, Any], nodes: str = "", **spec: Any) -> Path:
+def plan(responder: LabDriver, *repair: dict[str, Any], nodes: str = "", **spec: Any) -> Path:
     """Write a plan as a person would. ``nodes`` has the names, if not all."""
     lab = responder.lab
     hosts = [lab.host(name) for name in nodes.split()] or lab.nodes
@@ -43,18 +44,18 @@ def plan(responder: Responder, *repair: dict[str, Any], nodes: str = "", **spec:
     return file
 
 
-def members(responder: Responder, host: str = "m1") -> dict[str, dict[str, Any]]:
+def members(responder: LabDriver, host: str = "m1") -> dict[str, dict[str, Any]]:
     """Etcd's member list, by name; a member that has never started has the name ""."""
     listed = json.loads(responder.etcdctl(host, "member", "list", "-w", "json"))["members"]
     return {member.get("name", ""): member for member in listed}
 
 
-def on(responder: Responder, host: str, script: str) -> str:
+def on(responder: LabDriver, host: str, script: str) -> str:
     """Run a shell script on a host of the lab, and return its output. Fails if the script fails."""
     return responder.lab.exec(host, ["sh", "-c", script], check=True).stdout
 
 
-def restore_alone(responder: Responder, host: str) -> None:
+def restore_alone(responder: LabDriver, host: str) -> None:
     """Restore a member by hand, as a cluster of its own."""
     responder.etcdctl(host, "snapshot", "save", "/root/own.db")
     do(responder, f"stop {host}", f"wipe {host}")
@@ -66,13 +67,13 @@ def restore_alone(responder: Responder, host: str) -> None:
     takes_writes(responder, host)
 
 
-def finish(responder: Responder) -> None:
+def finish(responder: LabDriver) -> None:
     responder.runbook("finish", "--yes")
     assert [on(responder, node.name, LEFT) for node in responder.lab.nodes] == ["", "", ""]
 
 
-def furnished(responder: Responder) -> Responder:
-    """Write what `Responder.assert_whole` looks for."""
+def furnished(responder: LabDriver) -> LabDriver:
+    """Write what `LabDriver.assert_whole` looks for."""
     responder.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
     responder.put("era", "kept")
     return responder
@@ -85,14 +86,14 @@ class Writes:
     acknowledged: list[str] = field(default_factory=list)
     failed: int = 0
 
-    def missing(self, responder: Responder, host: str) -> set[str]:
+    def missing(self, responder: LabDriver, host: str) -> set[str]:
         return set(self.acknowledged) - set(
             responder.etcdctl(host, "get", "--prefix", "--keys-only", "writer/").split()
         )
 
 
 @contextlib.contextmanager
-def writing(responder: Responder, host: str) -> Iterator[Writes]:
+def writing(responder: LabDriver, host: str) -> Iterator[Writes]:
     """Write five keys a second through one member."""
     log, stop = Writes(), threading.Event()
 

@@ -23,7 +23,7 @@ from runbook.hosts.host_argument import parse_targets
 from runbook.lab import toolchain
 from runbook.model.plan import Ssh
 from runbook.model.step import Command, Result
-from tests.lab.conftest import eventually
+from tests.support.patience import eventually
 
 SECRET = "only for this test"
 KEYS = """

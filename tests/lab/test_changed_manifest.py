@@ -10,7 +10,7 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.faults.kit import Row, begins
-from tests.lab.kit import BUMP
+from tests.support.driver.witness import BUMP
 from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.lab

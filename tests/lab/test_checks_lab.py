@@ -20,10 +20,10 @@ from runbook.checks.preflight.connectivity import PeerNames
 from runbook.lab import Lab
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Plan, Snapshot, Tools, Verify
-from tests.lab.conftest import eventually
-from tests.lab.kit import LabResponder, mentions
+from tests.lab.kit import mentions
 from tests.support import lab_checks
 from tests.support.check_lists import all_checks
+from tests.support.driver.lab import LabDriver
 from tests.support.lab_checks import (
     PKI,
     SECRET,
@@ -34,7 +34,7 @@ from tests.support.lab_checks import (
     survey,
     unexpected_findings,
 )
-from tests.support.patience import scale_seconds
+from tests.support.patience import eventually, scale_seconds
 
 snapshot = lab_checks.snapshot
 plan = lab_checks.plan
@@ -483,7 +483,7 @@ def test_a_cluster_that_was_not_restored_fails_only_the_check_of_etcd(lab: Lab, 
     found = survey(lab, good, "verify")
     # Nothing was restored here, and that is what the proof says.
     assert unexpected_findings(found) == {("EtcdHealthy", node.name, "blocks") for node in plan.nodes}
-    status = json.loads(LabResponder(lab, Path()).etcdctl("m1", "member", "list", "-w", "json"))
+    status = json.loads(LabDriver(lab, Path()).etcdctl("m1", "member", "list", "-w", "json"))
     assert all(f"{status['header']['cluster_id']:x}" in f.saw for f in found if f.severity is Severity.BLOCKS)
 
 

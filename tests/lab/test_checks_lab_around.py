@@ -16,11 +16,11 @@ from runbook.lab import Lab
 from runbook.model.finding import Finding
 from runbook.model.plan import Cluster, OwnCheck, Plan, Snapshot, Tools, Verify
 from runbook.survey import peers
-from tests.lab.conftest import eventually
 from tests.lab.kit import mentions
 from tests.support import lab_checks as kit
 from tests.support.check_lists import all_checks
 from tests.support.lab_checks import M, etcdctl, unexpected_findings
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 plan = kit.plan

@@ -16,10 +16,10 @@ import pytest
 from runbook.lab import Lab
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan, Snapshot, Verify
-from tests.lab.conftest import eventually
-from tests.lab.kit import LabResponder
 from tests.support import lab_checks as kit
 from tests.support.check_lists import all_checks
+from tests.support.driver.lab import LabDriver
+from tests.support.patience import eventually
 from tests.support.slow_line import slow_line
 from tests.support.waits import set_waits
 
@@ -106,7 +106,7 @@ def test_the_progress_of_a_slow_fetch_is_shown_on_standard_error(
     lab: Lab, tmp_path: Path, there: Plan, snapshot: Path, output: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     set_waits(monkeypatch, first_notice=0.1, next_notice=0.1, redrawn_notice=0.1)
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     responder.write_plan(snapshot={"from": there.snapshot.source})
     bring(lab, snapshot)
     lengthen(lab)
@@ -124,7 +124,7 @@ def test_the_progress_of_a_slow_fetch_is_shown_on_standard_error(
 def test_an_interrupted_fetch_leaves_no_copy_and_no_reading_process(
     lab: Lab, tmp_path: Path, there: Plan, snapshot: Path, number: signal.Signals, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     responder.write_plan(snapshot={"from": there.snapshot.source})
     bring(lab, snapshot)
     lengthen(lab)

@@ -9,7 +9,8 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.faults.kit import begins
-from tests.lab.kit import BUMP, LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 
 pytestmark = pytest.mark.lab
 
@@ -17,7 +18,7 @@ pytestmark = pytest.mark.lab
 @pytest.mark.parametrize("transport", ["fabric", "openssh"])
 def test_each_command_goes_on_to_its_end(fresh_lab: Callable[..., Lab], tmp_path: Path, transport: str) -> None:
     lab = fresh_lab(nodes=1)
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     ssh = {"identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts), "transport": transport}
     responder.write_plan(ssh=ssh, verify={})
     revision = responder.take_snapshot()

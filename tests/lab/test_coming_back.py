@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.kit import BUMP, LabResponder
 from tests.lab.proofkit import sh
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 
 pytestmark = pytest.mark.lab
 
@@ -17,7 +18,7 @@ CERT = "/etc/kubernetes/pki/etcd/server.crt"
 
 def test_a_node_that_is_back_is_checked_before_its_first_step(lab: Lab, tmp_path: Path) -> None:
     """What is wrong with it alone is told before anything of it is touched; mended, it joins and is verified."""
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     responder.write_plan()
     revision = responder.take_snapshot()
     lab.crash("m3")

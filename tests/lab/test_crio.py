@@ -6,8 +6,8 @@ import shlex
 import pytest
 
 from tests.lab import crio, systems
-from tests.lab.kit import LabResponder
 from tests.lab.repairkit import on
+from tests.support.driver.lab import LabDriver
 from tests.support.stock_layouts import triage
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
@@ -17,7 +17,7 @@ KUBELET = "/opt/runbook-lab/bin/kubelet"
 
 
 def test_a_restart_and_a_restore_after_a_reboot(fresh_lab, tmp_path):
-    responder = LabResponder(lab := fresh_lab(nodes=1, layers=[systems.layer("skopeo")], wait=180), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=1, layers=[systems.layer("skopeo")], wait=180), tmp_path)
     lab.fill()
     responder.take_snapshot()
     responder.write_plan(restore={"startKubelet": True})

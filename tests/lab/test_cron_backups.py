@@ -10,10 +10,11 @@ import pytest
 import yaml
 
 from tests.lab.faults.kit import begins
-from tests.lab.kit import LabResponder, enlarged
+from tests.lab.kit import enlarged
 from tests.lab.repairkit import on
 from tests.support import cluster_data
 from tests.support.cron_backups import at_revision, write
+from tests.support.driver.lab import LabDriver
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 DESTROY = "systemctl stop kubelet; crictl ps -q | xargs -r crictl stop --timeout 0; rm -r /var/lib/etcd/member"
@@ -22,7 +23,7 @@ DESTROY = "systemctl stop kubelet; crictl ps -q | xargs -r crictl stop --timeout
 @pytest.fixture
 def responder(fresh_lab, tmp_path):
     """Three nightly backups, of which the newest is cut short."""
-    made = LabResponder(enlarged(fresh_lab(nodes=1)), tmp_path)
+    made = LabDriver(enlarged(fresh_lab(nodes=1)), tmp_path)
     on(made, "m1", "mkdir -p /opt/backup")
     for day in ("07", "08", "09"):
         made.put("day", day)

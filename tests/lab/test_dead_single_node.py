@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from tests.lab.faults.triage.damage import do
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import on
+from tests.support.driver.lab import LabDriver
 
 pytestmark = pytest.mark.lab
 
@@ -27,15 +27,15 @@ while True:
 
 
 @pytest.fixture
-def responder(fresh_lab, tmp_path: Path) -> Responder:
-    made = Responder(fresh_lab(nodes=1), tmp_path)
+def responder(fresh_lab, tmp_path: Path) -> LabDriver:
+    made = LabDriver(fresh_lab(nodes=1), tmp_path)
     made.take_snapshot()
     made.runbook("init", *made.logins(), "--snapshot", made.snapshot, "-o", made.plan, "--force")
     return made
 
 
 @pytest.mark.long
-def test_a_restore_works_although_reading_the_old_data_hangs(responder: Responder) -> None:
+def test_a_restore_works_although_reading_the_old_data_hangs(responder: LabDriver) -> None:
     do(responder, "stop m1")
     files = "/var/lib/etcd/member/snap/db /var/lib/etcd/member/wal/*.wal"
     on(responder, "m1", f"setsid python3 -c {shlex.quote(HOLD_FILES)} {files} > /dev/null 2>&1 < /dev/null &")
@@ -47,7 +47,7 @@ def test_a_restore_works_although_reading_the_old_data_hangs(responder: Responde
     assert any("could not search all of etcd's data" in warning for warning in warnings)
 
 
-def test_a_dead_container_runtime_is_the_only_reason_for_the_refusal(responder: Responder) -> None:
+def test_a_dead_container_runtime_is_the_only_reason_for_the_refusal(responder: LabDriver) -> None:
     do(responder, "stop m1")
     on(responder, "m1", "systemctl start kubelet")
     crictl = "/usr/local/sbin/crictl"

@@ -18,8 +18,8 @@ from runbook.lab import Lab
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.planfile.load import load
-from tests.lab.conftest import eventually
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 
@@ -59,7 +59,7 @@ def write(lab: Lab, host: str, path: str, text: str, how: str = ">") -> None:
     lab.exec(host, ["sh", "-c", f'mkdir -p "${{1%/*}}"; printf %s "$2" {how} "$1"', "sh", path, text], check=True)
 
 
-def plant(lab: Lab, responder: LabResponder) -> None:
+def plant(lab: Lab, responder: LabDriver) -> None:
     """A secret of each kind where a host may have one."""
     secret = {"kind": "Secret", "metadata": {"name": "planted"}, "data": {"x": b64(PLANTED["of a Secret in the API"])}}
     responder.put("/registry/secrets/default/planted", json.dumps(secret))
@@ -85,9 +85,9 @@ def plant(lab: Lab, responder: LabResponder) -> None:
 
 
 @pytest.fixture
-def responder(lab: Lab, tmp_path: Path) -> Iterator[LabResponder]:
+def responder(lab: Lab, tmp_path: Path) -> Iterator[LabDriver]:
     """A responder; what was planted is taken away again."""
-    made = LabResponder(lab, tmp_path)
+    made = LabDriver(lab, tmp_path)
     made.write_plan()
     yield made
     if lab.host_pid("m3") is None:
@@ -105,7 +105,7 @@ def changed(lab: Lab) -> str:
     return lab.exec("m1", ["sh", "-c", text], check=True).stdout
 
 
-def diagnosed(lab: Lab, responder: LabResponder, name: str, *hosts: str) -> tuple[dict[str, str], str]:
+def diagnosed(lab: Lab, responder: LabDriver, name: str, *hosts: str) -> tuple[dict[str, str], str]:
     """The archive's files, and all that was printed; without a change on the first host."""
     before = changed(lab)
     done = responder.runbook("diagnose", *(hosts or [responder.plan]), "-o", responder.home / f"{name}.tar.zst")
@@ -118,7 +118,7 @@ def diagnosed(lab: Lab, responder: LabResponder, name: str, *hosts: str) -> tupl
     return files, done.stdout + done.stderr
 
 
-def test_the_archive_of_a_healthy_cluster_is_complete(lab: Lab, responder: LabResponder) -> None:
+def test_the_archive_of_a_healthy_cluster_is_complete(lab: Lab, responder: LabDriver) -> None:
     files, said = diagnosed(lab, responder, "healthy")
     assert "Missing:       nothing\n" in said
     assert "Masked:        nothing\n" in said
@@ -133,7 +133,7 @@ def test_the_archive_of_a_healthy_cluster_is_complete(lab: Lab, responder: LabRe
 
 
 @pytest.mark.parametrize("locked", [False, True])
-def test_without_a_plan_its_facts_name_the_cause(lab: Lab, responder: LabResponder, locked: bool) -> None:
+def test_without_a_plan_its_facts_name_the_cause(lab: Lab, responder: LabDriver, locked: bool) -> None:
     hosts = [f"--host=root@{node.ip}" for node in lab.nodes]
     login = [f"--identity-file={lab.identity}", f"--known-hosts-file={lab.known_hosts}"]
     if locked:
@@ -154,7 +154,7 @@ def test_without_a_plan_its_facts_name_the_cause(lab: Lab, responder: LabRespond
 
 
 def test_the_archive_of_a_half_dead_cluster_masks_secrets_and_names_the_silent_host(
-    lab: Lab, responder: LabResponder
+    lab: Lab, responder: LabDriver
 ) -> None:
     plant(lab, responder)
     lab.crash("m3")

@@ -12,11 +12,11 @@ import pytest
 
 from runbook.drill import level_api
 from runbook.lab import Lab, toolchain
-from tests.lab.conftest import eventually
-from tests.lab.kit import LabResponder
 from tests.support import drill_cluster
 from tests.support.drill_cluster import VALUE, Cluster, encryption
 from tests.support.drills import Drills
+from tests.support.driver.lab import LabDriver
+from tests.support.patience import eventually
 from tests.unit.drill.conftest import drills as drills
 
 cluster = drill_cluster.cluster
@@ -87,7 +87,7 @@ def test_a_killed_drill_leaves_no_lab(drills: Drills, cluster: Cluster) -> None:
     )
 
 
-def test_the_api_server_is_copied_from_its_container(responder: LabResponder) -> None:
+def test_the_api_server_is_copied_from_its_container(responder: LabDriver) -> None:
     """The program of the lab's stand-in is its interpreter."""
     lab, out = responder.lab, responder.home / "kube-apiserver"
     login = (

@@ -4,23 +4,23 @@ import json
 
 import pytest
 
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.protection import BEFORE, COMPLETE, JOB, PASSWORD, POD, SINCE, VOLUME, store_objects, volume
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 AWKWARD = {"a": "\"quoted\" 'text' \\ \t\n é $(x) -"}
 
 
-def put_objects(responder: LabResponder, objects):
+def put_objects(responder: LabDriver, objects):
     for key, value in store_objects(objects).items():
         responder.put(key.decode(), value.decode())
 
 
-def get_object(responder: LabResponder, host, path):
+def get_object(responder: LabDriver, host, path):
     return json.loads(responder.get(host, f"/registry/{path}"))
 
 
-def rescue_after_snapshot(responder: LabResponder):
+def rescue_after_snapshot(responder: LabDriver):
     awkward_pod = {**BEFORE[POD], "metadata": {**BEFORE[POD]["metadata"], "labels": AWKWARD}}
     put_objects(responder, {**BEFORE, POD: awkward_pod})
     revision = responder.take_snapshot()
@@ -33,7 +33,7 @@ def has_reached(step, state):
     return lambda line: line.get("step") == step and line.get("to") == state
 
 
-def test_the_edits_outlast_a_killed_run_and_a_rollback_takes_them_back(responder: LabResponder):
+def test_the_edits_outlast_a_killed_run_and_a_rollback_takes_them_back(responder: LabDriver):
     revision = rescue_after_snapshot(responder)
     dry_run = json.loads(responder.runbook("preview", "--check", responder.plan, "--output", "json").stdout)
     assert dry_run["lost"]["hazards"]["volumes-retained"]["names"] == ["disk"]
@@ -58,7 +58,7 @@ def test_the_edits_outlast_a_killed_run_and_a_rollback_takes_them_back(responder
 
 
 def test_a_dead_clusters_disk_is_compared_and_an_edit_that_fails_ends_with_7(fresh_lab, tmp_path):
-    responder = LabResponder(lab := fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=1), tmp_path)
     lab.fill()
     rescue_after_snapshot(responder)
     lab.exec("m1", ["sh", "-c", "systemctl stop kubelet; crictl pods -q | xargs -r crictl stopp"], check=True)

@@ -14,7 +14,9 @@ import pytest
 
 from runbook.lab import Lab, toolchain
 from runbook.lab.programs import cache_dir
-from tests.lab.kit import BUMP, LabResponder, mentions
+from tests.lab.kit import mentions
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.journal_commands import begins
 from tests.support.series import BUILT
 
@@ -50,7 +52,7 @@ def old_etcd() -> Path:
 def test_a_cluster_that_runs_a_newer_etcd(fresh_lab: Callable[..., Lab], tmp_path: Path, series: str) -> None:
     """Tools of 3.5 are refused there; with its own it is restored, killed in the outage and resumed."""
     lab = fresh_lab(etcd=series)
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     assert f"etcdutl version: {series}." in lab.exec("m1", ["etcdutl", "version"], check=True).stdout
     revision = responder.take_snapshot()
     other = toolchain.ensure("").programs["etcdutl"].parent
@@ -71,7 +73,7 @@ def test_a_cluster_that_runs_a_newer_etcd(fresh_lab: Callable[..., Lab], tmp_pat
 
 def test_tools_that_cannot_bump_the_revision_are_refused(lab: Lab, old_etcd: Path, tmp_path: Path) -> None:
     """Brought along, and on the hosts."""
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     responder.take_snapshot()
     before = responder.tree()
     responder.write_plan(tools={"upload": str(old_etcd)})

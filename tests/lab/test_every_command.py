@@ -12,8 +12,8 @@ import yaml
 from runbook.cli.main import cli
 from runbook.lab import Lab
 from tests.lab.conftest import NAME
-from tests.lab.kit import BUMP
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 
@@ -26,7 +26,7 @@ def commands(group, above=()):
 
 
 @dataclass
-class Typist(BackupResponder):
+class Typist(LabDriver):
     typed: set = field(default_factory=set)
 
     def popen(self, *args, cwd=None):

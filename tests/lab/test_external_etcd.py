@@ -16,11 +16,13 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.conftest import NAME, eventually
+from tests.lab.conftest import NAME
 from tests.lab.faults.triage.damage import do
-from tests.lab.faults.triage.kit import Responder
-from tests.lab.kit import BUMP, enlarged
+from tests.lab.kit import enlarged
 from tests.lab.repairkit import LEFT, on
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 API_HOSTS = [{"name": "a1", "host": "10.0.1.30"}, {"name": "a2", "host": "10.0.1.31"}]
@@ -35,12 +37,12 @@ def external_lab() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def responder(external_lab: Lab, tmp_path: Path) -> Responder:
+def responder(external_lab: Lab, tmp_path: Path) -> LabDriver:
     """Take a snapshot and write a plan that restores it.
 
     The etcd key `era` shows which data the cluster has: it is "snapshot" in the snapshot, and "later" afterwards.
     """
-    responder = Responder(external_lab, tmp_path)
+    responder = LabDriver(external_lab, tmp_path)
     external_lab.wait_healthy(180)
     eventually("both API servers have a lease", lambda: len(leases(responder)) == 2, every=1)
     responder.put("era", "snapshot")
@@ -50,11 +52,11 @@ def responder(external_lab: Lab, tmp_path: Path) -> Responder:
     return responder
 
 
-def leases(responder: Responder) -> list[str]:
+def leases(responder: LabDriver) -> list[str]:
     return responder.etcdctl("m1", "get", "--prefix", "--keys-only", "/registry/masterleases/").split()
 
 
-def init(responder: Responder, *hosts: str, code: int = 0) -> str:
+def init(responder: LabDriver, *hosts: str, code: int = 0) -> str:
     """Let `runbook init` write the plan from these hosts, and return its JSON output."""
     words = [f"--host=root@{responder.lab.host(name).ip}" for name in hosts]
     words += [
@@ -68,13 +70,13 @@ def init(responder: Responder, *hosts: str, code: int = 0) -> str:
     return responder.runbook("init", *words, code=code).stdout
 
 
-def assert_serves(responder: Responder, era: str) -> None:
+def assert_serves(responder: LabDriver, era: str) -> None:
     """Assert that the cluster is healthy, and that all members have this value in the key `era`."""
     responder.lab.wait_healthy(180)
     assert [responder.get(node.name, "era") for node in responder.lab.nodes] == [era] * 3
 
 
-def finish(responder: Responder) -> None:
+def finish(responder: LabDriver) -> None:
     """Close the run, and assert that it has left no files on any host."""
     responder.runbook("finish", "--yes")
     assert {on(responder, host.name, f"{LEFT} 2> /dev/null; :") for host in responder.lab.hosts} == {""}
@@ -86,7 +88,7 @@ def at_start_of(step: str):
 
 
 @pytest.mark.parametrize("first", ["a2", "m2"])
-def test_init_names_all_other_hosts_from_any_one(responder: Responder, first: str) -> None:
+def test_init_names_all_other_hosts_from_any_one(responder: LabDriver, first: str) -> None:
     """Given only one host, init refuses. Its advice leads to an init command that lists all five hosts."""
     refusal = json.loads(init(responder, first, code=3))
     assert refusal["reference"] == "etcd-external"
@@ -98,7 +100,7 @@ def test_init_names_all_other_hosts_from_any_one(responder: Responder, first: st
     assert sorted(spec["controlPlane"]["hosts"], key=str) == API_HOSTS
 
 
-def test_the_plan_of_init_restores_and_is_rolled_back(responder: Responder) -> None:
+def test_the_plan_of_init_restores_and_is_rolled_back(responder: LabDriver) -> None:
     init(responder, "m1", "m2", "m3", "a1", "a2")
     assert "WARNING" not in responder.plan.read_text()
     responder.kill_at(("run", responder.plan, "--yes"), at_start_of("SwapData"))
@@ -121,7 +123,7 @@ def test_the_plan_of_init_restores_and_is_rolled_back(responder: Responder) -> N
     finish(responder)
 
 
-def test_a_run_that_would_leave_out_a_host_is_refused(responder: Responder) -> None:
+def test_a_run_that_would_leave_out_a_host_is_refused(responder: LabDriver) -> None:
     # The plan lacks a2.
     responder.write_plan(controlPlane={"hosts": API_HOSTS[:1]})
     responder.runbook("run", responder.plan, "--yes", code=3)
@@ -146,9 +148,9 @@ def test_a_run_that_would_leave_out_a_host_is_refused(responder: Responder) -> N
 
 
 def test_another_machine_takes_over_and_rolls_back(
-    responder: Responder, tmp_path_factory: pytest.TempPathFactory
+    responder: LabDriver, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    other_machine = Responder(responder.lab, tmp_path_factory.mktemp("other"))
+    other_machine = LabDriver(responder.lab, tmp_path_factory.mktemp("other"))
     responder.kill_at(("run", responder.plan, "--yes"), at_start_of("StartEtcd"))
     other_machine.runbook("adopt", "--host=10.0.1.31", *responder.logins()[-2:])  # a2, with the SSH options
     other_machine.runbook("rollback")
@@ -156,7 +158,7 @@ def test_another_machine_takes_over_and_rolls_back(
     finish(other_machine)
 
 
-def test_an_api_host_gets_crictl_and_its_kubelet_is_started(responder: Responder) -> None:
+def test_an_api_host_gets_crictl_and_its_kubelet_is_started(responder: LabDriver) -> None:
     """The plan uploads crictl to a host that lacks it, and lets the run start the stopped kubelet."""
     (tools := responder.home / "tools").mkdir()
     (tools / "crictl").write_text('#!/bin/sh\nexec /opt/runbook-lab/bin/crictl "$@"\n')
@@ -170,7 +172,7 @@ def test_an_api_host_gets_crictl_and_its_kubelet_is_started(responder: Responder
     on(responder, "a2", "mv /root/crictl /usr/local/bin")
 
 
-def test_a_backup_needs_only_the_members(responder: Responder) -> None:
+def test_a_backup_needs_only_the_members(responder: LabDriver) -> None:
     file, store = responder.home / "backup.yaml", responder.home / "store"
     store.mkdir(mode=0o700)
     responder.runbook("init", "--kind=backup", *responder.logins(), "-o", file)
@@ -181,7 +183,7 @@ def test_a_backup_needs_only_the_members(responder: Responder) -> None:
     )
 
 
-def follow_triage(responder: Responder) -> list[str]:
+def follow_triage(responder: LabDriver) -> list[str]:
     """Run the plans that triage recommends until it recommends nothing. Return the IDs of those recovery options."""
     chosen: list[str] = []
     api_hosts = [f"--host=root@{host['host']}" for host in API_HOSTS]
@@ -192,7 +194,7 @@ def follow_triage(responder: Responder) -> list[str]:
     return chosen
 
 
-def test_triage_restarts_an_api_server_and_replaces_a_member(responder: Responder) -> None:
+def test_triage_restarts_an_api_server_and_replaces_a_member(responder: LabDriver) -> None:
     do(responder, "stop m2", "wipe m2", "start m2")
     on(responder, "a2", "systemctl stop kubelet; crictl stop $(crictl ps -q --name kube-apiserver)")
     container_on_a1 = on(responder, "a1", "crictl ps -q --name kube-apiserver")
@@ -202,7 +204,7 @@ def test_triage_restarts_an_api_server_and_replaces_a_member(responder: Responde
 
 
 @pytest.mark.every_series
-def test_triage_restores_from_the_last_disk(responder: Responder) -> None:
+def test_triage_restores_from_the_last_disk(responder: LabDriver) -> None:
     """Two of three members lose their data, so the cluster is restored from the data of the third."""
     # m2 must be the survivor. An earlier test replaces m2, and a replaced member joins again by itself with an empty
     # disk, which would bring the quorum back.
@@ -211,7 +213,7 @@ def test_triage_restores_from_the_last_disk(responder: Responder) -> None:
     assert_serves(responder, "later")
 
 
-def test_a_survivors_data_restores_the_cluster_while_a_member_is_away(responder: Responder) -> None:
+def test_a_survivors_data_restores_the_cluster_while_a_member_is_away(responder: LabDriver) -> None:
     do(responder, "stop m2", "wipe m2", "crash m1")
     on(responder, "m2", "systemctl start kubelet")
     ssh = yaml.safe_load(responder.plan.read_text())["spec"]["ssh"] | {"connectTimeout": "3s"}

@@ -7,10 +7,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.lab.conftest import eventually
-from tests.lab.faults.triage.damage import do, takes_writes
-from tests.lab.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import do
 from tests.lab.repairkit import MANIFESTS, finish, furnished, on, plan
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import takes_writes
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 ADDRESS = "10.0.1.99"
@@ -28,23 +29,23 @@ systemctl daemon-reload && systemctl start keepalived
 """
 
 
-def is_silent(responder: Responder, host: str) -> bool:
+def is_silent(responder: LabDriver, host: str) -> bool:
     listening = on(responder, host, "ss -Hltn")
     return ":2379 " not in listening and ":6443 " not in listening
 
 
-def fence_files(responder: Responder, host: str) -> list[str]:
+def fence_files(responder: LabDriver, host: str) -> list[str]:
     return sorted(on(responder, host, "find /etc/kubernetes /etc/systemd -name '*fence*' || :").split())
 
 
-def holds_address(responder: Responder) -> bool:
+def holds_address(responder: LabDriver) -> bool:
     return bool(on(responder, "m1", "crictl ps -q --name kube-vip"))
 
 
 @pytest.fixture
-def responder(fresh_lab, tmp_path: Path) -> Responder:
+def responder(fresh_lab, tmp_path: Path) -> LabDriver:
     """m1 serves an empty cluster. Its stand-in for kube-vip leaves the address behind, as a killed one does."""
-    responder = furnished(Responder(fresh_lab(), tmp_path))
+    responder = furnished(LabDriver(fresh_lab(), tmp_path))
     responder.lab.exec("m1", ["tee", f"{MANIFESTS}/vip.yaml"], KUBE_VIP.encode(), check=True)
     on(responder, "m1", f"ip address replace {ADDRESS}/32 dev $(ip -o address show to 10.0.1.10 | cut -d ' ' -f 2)")
     do(responder, "stop m1")
@@ -54,7 +55,7 @@ def responder(fresh_lab, tmp_path: Path) -> Responder:
     return responder
 
 
-def restore_plan(responder: Responder) -> Path:
+def restore_plan(responder: LabDriver) -> Path:
     responder.etcdctl("m2", "snapshot", "save", "/root/saved.db")
     file = responder.home / "restore.yaml"
     file.unlink(missing_ok=True)
@@ -63,7 +64,7 @@ def restore_plan(responder: Responder) -> Path:
     return file
 
 
-def restore_twice(responder: Responder) -> None:
+def restore_twice(responder: LabDriver) -> None:
     """The first restore is rolled back after etcd was started, which puts the fence back."""
     file, before = restore_plan(responder), fence_files(responder, "m1")
     responder.kill_at(("run", file, "--yes"), lambda line: (line.get("step"), line["event"]) == ("StartEtcd", "end"))
@@ -75,7 +76,7 @@ def restore_twice(responder: Responder) -> None:
     assert not fence_files(responder, "m1")
 
 
-def test_a_fence_lasts_until_the_host_joins_again(responder: Responder) -> None:
+def test_a_fence_lasts_until_the_host_joins_again(responder: LabDriver) -> None:
     responder.runbook("run", plan(responder, {"fence": "m2"}), "--yes", code=3)
     assert responder.blocker("FenceSafe", "")
     alone = plan(responder, {"fence": "m1"}, nodes="m1")
@@ -110,7 +111,7 @@ def test_a_fence_lasts_until_the_host_joins_again(responder: Responder) -> None:
     finish(responder)
 
 
-def test_a_restore_lifts_the_fence(responder: Responder) -> None:
+def test_a_restore_lifts_the_fence(responder: LabDriver) -> None:
     responder.runbook("run", plan(responder, {"fence": "m1"}), "--yes")
     responder.runbook("finish", "--yes")
     restore_twice(responder)
@@ -122,7 +123,7 @@ def test_a_restore_lifts_the_fence(responder: Responder) -> None:
     "layout", [{"units": "all"}, {"units": "etcd"}, {"api_hosts": 1}], ids=["units", "mixed", "external"]
 )
 def test_a_fence_on_another_layout(layout: dict, fresh_lab, tmp_path: Path) -> None:
-    responder = furnished(Responder(fresh_lab(**layout), tmp_path))
+    responder = furnished(LabDriver(fresh_lab(**layout), tmp_path))
     if layout.get("units") == "all":  # such a lab has none, and `assert_whole` looks for it
         responder.put("/registry/configmaps/kube-system/kubeadm-config", "{}")
     has_api = "units" in layout

@@ -11,8 +11,8 @@ import pytest
 from runbook.guidance.outage import describe_last_seen
 from runbook.lab import Lab
 from runbook.procedures.replay import replay
-from tests.lab.conftest import eventually
 from tests.lab.faults.kit import Row
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.lab_follower import _put, await_shipped, metric, running_follower
 from tests.support.lab_recovery import kill_etcd, notes
 from tests.support.lab_stores import Shipper, store_settings
+from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.long]
 def test_the_followed_log_restores_the_cluster_after_all_disks_are_lost(
     fresh_lab: Callable[..., Lab], tmp_path: Path
 ) -> None:
-    responder = BackupResponder(lab := fresh_lab(nodes=3), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=3), tmp_path)
     responder.store.mkdir()
     responder.write_backup(follow={"every": "1s"}, metrics=str(tmp_path))
     before, once = responder.tree(), ("snapshot", "follow", responder.backup, "--once", "--output=json")
@@ -68,7 +68,7 @@ def test_the_followed_log_restores_the_cluster_after_all_disks_are_lost(
 
 @pytest.mark.parametrize("strategy", ["swap", "new-directory"])
 def test_the_follower_survives_a_restore(fresh_lab: Callable[..., Lab], tmp_path: Path, strategy: str) -> None:
-    responder = BackupResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     responder.store.mkdir()
     responder.write_backup(follow={"every": "1s"}, metrics=str(tmp_path))
     snapshot = {"from": f"file://{responder.store}?latest", "identityFile": str(responder.identity)}
@@ -83,7 +83,7 @@ def test_the_follower_survives_a_restore(fresh_lab: Callable[..., Lab], tmp_path
 
 
 def test_a_store_without_a_log_uses_the_hosts_log(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = BackupResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     responder.store.mkdir()
     responder.write_backup()
     older = responder.saved()["name"]

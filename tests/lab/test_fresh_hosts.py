@@ -15,8 +15,8 @@ from runbook.backup import metrics
 from tests.lab.faults.kit import begins
 from tests.lab.repairkit import LEFT, MANIFESTS
 from tests.support.admission_webhooks import FAILURE, SUSPEND, webhook
+from tests.support.driver.lab import LabDriver
 from tests.support.kubeadm_host import pod
-from tests.support.lab_backups import BackupResponder
 
 pytestmark = pytest.mark.lab
 POLICY = "/etc/kubernetes/pki/audit.yaml"
@@ -24,14 +24,14 @@ FIFTH = f"{MANIFESTS}/fifth.yaml"
 FILES = "find /etc/kubernetes /var/lib/etcd ! -type d | sort; crictl ps -q"
 
 
-def on(responder: BackupResponder, script: str) -> list[str]:
+def on(responder: LabDriver, script: str) -> list[str]:
     return [responder.lab.exec(host.name, ["sh", "-c", script], check=True).stdout for host in responder.lab.nodes]
 
 
 @pytest.fixture
-def responder(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> BackupResponder:
+def responder(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> LabDriver:
     """The hosts are empty, and the store has a snapshot with a bundle."""
-    made = BackupResponder(fresh_lab(), tmp_path)
+    made = LabDriver(fresh_lab(), tmp_path)
     made.store.mkdir(mode=0o700)
     made.write_backup(bundle=True, metrics=str(tmp_path))
     on(made, f"echo 'kind: Policy' > {POLICY}")
@@ -41,7 +41,7 @@ def responder(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Bac
     return made
 
 
-def init(responder: BackupResponder, code: int = 0, count: int = 3) -> dict:
+def init(responder: LabDriver, code: int = 0, count: int = 3) -> dict:
     lab = responder.lab
     hosts = [word for host in lab.nodes[:count] for word in ("--host", f"root@{host.ip}")]
     login = ("--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
@@ -49,7 +49,7 @@ def init(responder: BackupResponder, code: int = 0, count: int = 3) -> dict:
     return json.loads(responder.runbook("init", "--fresh-hosts", *hosts, *login, *options, code=code).stdout)
 
 
-def save_an_incomplete_bundle(responder: BackupResponder) -> None:
+def save_an_incomplete_bundle(responder: LabDriver) -> None:
     """The restore then takes the missing key from the earlier bundle."""
     on(responder, "rm /etc/kubernetes/pki/front-proxy-ca.key")
     assert json.loads(responder.save(code=3).stdout)["reference"] == "bundle-not-stored"
@@ -59,7 +59,7 @@ def save_an_incomplete_bundle(responder: BackupResponder) -> None:
 
 
 @pytest.mark.every_series
-def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: BackupResponder) -> None:
+def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: LabDriver) -> None:
     key = on(responder, "cat /etc/kubernetes/pki/ca.key")[0]
     assert init(responder, 3)["reference"] == "host-not-fresh"
     binding = "/registry/clusterrolebindings/kubeadm:apiserver-kubelet-client"  # which a later kubeadm relies on
@@ -94,7 +94,7 @@ def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: Backup
     )
 
 
-def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: BackupResponder, monkeypatch) -> None:
+def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: LabDriver, monkeypatch) -> None:
     monkeypatch.delenv("RUNBOOK_AGE_IDENTITY")
     team = yaml.safe_load(responder.backup.read_text()) | {"kind": "EtcdRestore"}
     team["spec"] = {
@@ -112,7 +112,7 @@ def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: Ba
     assert file.with_name("told").exists()
 
 
-def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(responder: BackupResponder) -> None:
+def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(responder: LabDriver) -> None:
     on(responder, "kubeadm reset --force")
     plan = init(responder)["plan"]
     plan["spec"]["restore"]["freshHosts"]["files"].remove(POLICY)
@@ -131,7 +131,7 @@ def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(resp
     assert on(responder, FILES) == before
 
 
-def test_new_machines_do_not_take_the_addresses_of_a_cluster_whose_last_member_runs(responder: BackupResponder) -> None:
+def test_new_machines_do_not_take_the_addresses_of_a_cluster_whose_last_member_runs(responder: LabDriver) -> None:
     for name in ("m1", "m2"):
         responder.lab.exec(name, ["kubeadm", "reset", "--force"], check=True)
     responder.lab.exec("m3", ["rm", f"{MANIFESTS}/kube-apiserver.yaml"], check=True)
@@ -155,7 +155,7 @@ sed -i -e 's|server: https://.*|server: https://10.0.1.100:6443|' -e 's|IP:10.96
 """The lab's kubeadm ignores controlPlaneEndpoint. The real one writes it into the kubeconfigs and the certificate."""
 
 
-def test_a_missing_interface_of_kube_vip_blocks_and_the_halt_shows_its_log(responder: BackupResponder) -> None:
+def test_a_missing_interface_of_kube_vip_blocks_and_the_halt_shows_its_log(responder: LabDriver) -> None:
     manifest = f"{MANIFESTS}/kube-vip.yaml"
     variables = [{"name": "vip_interface", "value": "ens192"}, {"name": "address", "value": "10.0.1.100"}]
     kube_vip = pod("kube-vip", command=["sh", "-c", KUBE_VIP], env=variables)
@@ -177,7 +177,7 @@ def test_a_missing_interface_of_kube_vip_blocks_and_the_halt_shows_its_log(respo
     responder.runbook("resume")
 
 
-def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: BackupResponder) -> None:
+def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: LabDriver) -> None:
     """The lab's API server calls no webhook, so kubectl gives the real one's answer."""
     for key, body in webhook("nodes").items():
         responder.put(f"/registry/{key}", json.dumps(body))
@@ -196,7 +196,7 @@ def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: Backu
 
 
 def test_data_above_the_quota_is_refused_and_the_halt_of_an_ignored_check_names_nospace(
-    responder: BackupResponder,
+    responder: LabDriver,
 ) -> None:
     on(responder, "kubeadm reset --force")
     plan = init(responder)["plan"]
@@ -218,7 +218,7 @@ def test_data_above_the_quota_is_refused_and_the_halt_of_an_ignored_check_names_
     assert responder.get("m2", "/probe").strip().endswith("written")
 
 
-def test_a_resolv_conf_that_the_machines_lack_is_refused_until_they_have_their_own(responder: BackupResponder) -> None:
+def test_a_resolv_conf_that_the_machines_lack_is_refused_until_they_have_their_own(responder: LabDriver) -> None:
     missing = "/run/systemd/resolve/resolv.conf"
     configuration = f"apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nresolvConf: {missing}\n"
     metadata = {"name": "kubelet-config", "namespace": "kube-system"}

@@ -17,12 +17,12 @@ import pytest
 from runbook.drill.game_day.faults import FAULTS, choose_scenario
 from runbook.drill.record import Json
 from runbook.lab import Lab
-from tests.lab.conftest import eventually
 from tests.support.drill_cluster import Cluster
 from tests.support.drill_cluster import cluster as cluster
 from tests.support.drills import Drills
 from tests.support.events import check_events
 from tests.support.network_watch import watch_network
+from tests.support.patience import eventually
 from tests.unit.drill.conftest import drills as drills
 
 pytestmark = pytest.mark.lab

@@ -11,7 +11,8 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.faults.kit import begins
-from tests.lab.kit import BUMP, LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 
 pytestmark = pytest.mark.lab
 PLAN = "prod/plan.yaml"
@@ -30,11 +31,11 @@ def list_run_files(lab: Lab) -> str:
 
 def test_three_commands_name_only_the_plan(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     lab = fresh_lab(nodes=1)
-    first = LabResponder(lab, tmp_path / "first")
+    first = LabDriver(lab, tmp_path / "first")
     first.home.mkdir()
     first.write_plan(snapshot={"from": "nightly.db"}, steps=STEPS)
     (first.home / "argo.sh").write_text('echo "$1" > argo\n')
-    colleague = LabResponder(lab, tmp_path / "checkout")
+    colleague = LabDriver(lab, tmp_path / "checkout")
     shutil.copytree(first.home, colleague.home / "prod")
     checked_out = sorted(colleague.home.rglob("*"))
     revision = first.take_snapshot()

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import pytest
 
-from tests.lab.faults.triage.damage import do, takes_writes
-from tests.lab.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import do
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import furnished, plan, restore_alone, writing
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import takes_writes
 
 pytestmark = pytest.mark.lab
 OWN = "configmaps/default/only-on-"
 
 
-def histories(responder: Responder, *hosts: str) -> dict[str, dict]:
+def histories(responder: LabDriver, *hosts: str) -> dict[str, dict]:
     """Return the history of each of these hosts, whose plans must pass their checks."""
     found = responder.triage("-o", "plans")
     assert (found["recommended"], len(found["histories"])) == ("investigate", len(hosts))
@@ -25,7 +26,7 @@ def histories(responder: Responder, *hosts: str) -> dict[str, dict]:
     return by_host
 
 
-def assert_only(responder: Responder, chosen: str) -> None:
+def assert_only(responder: LabDriver, chosen: str) -> None:
     responder.assert_whole()
     for node in responder.lab.nodes:
         keys = responder.etcdctl(node.name, "get", "--prefix", "--keys-only", f"/registry/{OWN}")
@@ -37,7 +38,7 @@ def assert_only(responder: Responder, chosen: str) -> None:
 def test_either_of_two_serving_clusters_can_be_chosen_without_losing_its_writes(
     alone, chosen, units, fresh_lab, tmp_path
 ):
-    responder = furnished(Responder(enlarged(fresh_lab(units=units)), tmp_path))
+    responder = furnished(LabDriver(enlarged(fresh_lab(units=units)), tmp_path))
     restore_alone(responder, alone)
     for host in (alone, "m2"):
         takes_writes(responder, host)
@@ -52,7 +53,7 @@ def test_either_of_two_serving_clusters_can_be_chosen_without_losing_its_writes(
 
 @pytest.mark.parametrize("chosen", ["m1", "m2"])
 def test_a_forced_cluster_beside_stopped_members(chosen, fresh_lab, tmp_path):
-    responder = furnished(Responder(enlarged(fresh_lab()), tmp_path))
+    responder = furnished(LabDriver(enlarged(fresh_lab()), tmp_path))
     do(responder, "stop m1")
     takes_writes(responder, "m2")
     responder.etcdctl("m2", "put", f"/registry/{OWN}m2", "{}")
@@ -65,7 +66,7 @@ def test_a_forced_cluster_beside_stopped_members(chosen, fresh_lab, tmp_path):
     assert_only(responder, chosen)
 
 
-def fork_third_member(responder: Responder, key: str) -> None:
+def fork_third_member(responder: LabDriver, key: str) -> None:
     """Put older copies back on m1 and m2, which then pass the revision of m3. Only the stopped m3 has this key."""
     do(responder, "stop m1 m2", "copy-member m1 m2", "start m1 m2")
     takes_writes(responder, "m3")
@@ -80,7 +81,7 @@ def fork_third_member(responder: Responder, key: str) -> None:
 
 @pytest.mark.parametrize("chosen", ["m2", "m3"])
 def test_a_member_with_a_newer_disk_is_not_replaced_until_a_person_chooses(chosen, fresh_lab, tmp_path):
-    responder = furnished(Responder(enlarged(fresh_lab()), tmp_path))
+    responder = furnished(LabDriver(enlarged(fresh_lab()), tmp_path))
     fork_third_member(responder, f"/registry/{OWN}m3")
     by_hand = {"replace": "m3"} if chosen == "m2" else {"remove": "m3"}
     responder.runbook("run", plan(responder, by_hand), "--yes", code=3)
@@ -90,7 +91,7 @@ def test_a_member_with_a_newer_disk_is_not_replaced_until_a_person_chooses(chose
 
 
 def test_a_fork_without_objects_of_its_own_is_replaced_without_a_question(fresh_lab, tmp_path):
-    responder = furnished(Responder(enlarged(fresh_lab()), tmp_path))
+    responder = furnished(LabDriver(enlarged(fresh_lab()), tmp_path))
     fork_third_member(responder, "/registry/leases/default/only-on-m3")
     found = responder.triage("-o", "plans")
     assert found["recommended"] == "replace-member"

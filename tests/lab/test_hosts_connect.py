@@ -22,11 +22,10 @@ from runbook.hosts.connection import Link
 from runbook.model.step import Command, Result
 from runbook.model.trouble import HostFailureCause
 from tests.lab import hosts_kit
-from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, ask, do, meanwhile
 from tests.lab.kit import mentions
 from tests.support import known_hosts_file
-from tests.support.patience import scale_seconds
+from tests.support.patience import eventually, scale_seconds
 from tests.support.waits import set_waits
 
 hosts_file = known_hosts_file.hosts_file

@@ -20,11 +20,10 @@ from runbook.model.step import Result, Upload
 from runbook.model.transport import Claim
 from runbook.model.trouble import HostFailureCause
 from tests.lab import hosts_kit
-from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, meanwhile
 from tests.support import lab_uploads
 from tests.support.lab_uploads import DEST, files_left, large_sha, only_a_part, upload_one, wait_for_half
-from tests.support.patience import scale_seconds
+from tests.support.patience import eventually, scale_seconds
 from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.lab

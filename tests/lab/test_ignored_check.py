@@ -10,15 +10,14 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.faults.triage.kit import Responder
-from tests.lab.kit import LabResponder
 from tests.lab.repairkit import MANIFESTS, on, plan
+from tests.support.driver.lab import LabDriver
 
 pytestmark = pytest.mark.lab
 
 
 def test_it_lasts_through_a_kill_adopt_resume_and_a_rollback(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     revision = responder.take_snapshot()
     # The check is wrong about the lab, whose API server does not read this file.
     responder.lab.exec("m1", ["sh", "-c", "echo damaged > /etc/kubernetes/pki/front-proxy-ca.crt"], check=True)
@@ -41,7 +40,7 @@ def test_it_lasts_through_a_kill_adopt_resume_and_a_rollback(fresh_lab: Callable
 
 
 def test_a_repair_plan_ignores_a_check(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = Responder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     on(responder, "m1", f"sed -i 's/tier: control-plane/tier: other/' {MANIFESTS}/kube-scheduler.yaml")
     renewal = {"renewCertificates": "m1"}
     assert "--ignore-check pod-names" in responder.runbook("run", plan(responder, renewal), "--yes", code=3).stderr
@@ -51,7 +50,7 @@ def test_a_repair_plan_ignores_a_check(fresh_lab: Callable[..., Lab], tmp_path: 
 
 
 def test_triage_writes_a_restore_that_only_a_prediction_blocks(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = Responder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     revision = responder.take_snapshot()
     on(responder, "m1", "systemctl stop kubelet; crictl pods -q | xargs -r crictl stopp; rm -r /var/lib/etcd/member")
     on(responder, "m1", f"sed -i 's/^    - etcd$/&\\n    - --oops=1/' {MANIFESTS}/etcd.yaml; systemctl start kubelet")

@@ -11,18 +11,19 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.planfile import load as planfile
-from tests.lab.kit import BUMP, LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 
 pytestmark = pytest.mark.lab
 
 
 @pytest.fixture
-def responder(lab: Lab, tmp_path: Path) -> LabResponder:
+def responder(lab: Lab, tmp_path: Path) -> LabDriver:
     """The shared lab, and no plan."""
-    return LabResponder(lab, tmp_path)
+    return LabDriver(lab, tmp_path)
 
 
-def arguments(responder: LabResponder, user: str = "root") -> list[str | Path]:
+def arguments(responder: LabDriver, user: str = "root") -> list[str | Path]:
     """What a responder knows: the hosts, a key, the known hosts, a snapshot."""
     hosts: list[str | Path] = [word for h in responder.lab.nodes for word in ("--host", f"{user}@{h.ip}")]
     login: list[str | Path] = [
@@ -34,7 +35,7 @@ def arguments(responder: LabResponder, user: str = "root") -> list[str | Path]:
     return [*hosts, *login, "--snapshot", responder.snapshot, "-o", responder.plan]
 
 
-def test_the_plan_that_init_writes_restores_the_lab(responder: LabResponder) -> None:
+def test_the_plan_that_init_writes_restores_the_lab(responder: LabDriver) -> None:
     revision = responder.take_snapshot()
     done = responder.runbook("init", *arguments(responder, user="ops"))
     assert done.stderr == "", "nothing is to be minded on a healthy lab"
@@ -53,7 +54,7 @@ def test_the_plan_that_init_writes_restores_the_lab(responder: LabResponder) -> 
     assert responder.plan.read_bytes() == before
 
 
-def test_a_dead_lab_with_a_host_that_is_off(responder: LabResponder) -> None:
+def test_a_dead_lab_with_a_host_that_is_off(responder: LabDriver) -> None:
     responder.take_snapshot()
     m1, m2, m3 = responder.lab.nodes
     for host in (m1, m2):
@@ -75,7 +76,7 @@ def test_a_dead_lab_with_a_host_that_is_off(responder: LabResponder) -> None:
     assert "--force" in refused.stderr
 
 
-def test_a_snapshot_that_is_not_on_the_host(responder: LabResponder) -> None:
+def test_a_snapshot_that_is_not_on_the_host(responder: LabDriver) -> None:
     words = arguments(responder)
     words[words.index("--snapshot") + 1] = "host://m1/nosuch/x.db"
     refused = responder.runbook("init", *words, code=2)
@@ -85,7 +86,7 @@ def test_a_snapshot_that_is_not_on_the_host(responder: LabResponder) -> None:
     assert not responder.plan.exists()
 
 
-def test_a_key_that_is_not_this_clusters(responder: LabResponder, tmp_path: Path) -> None:
+def test_a_key_that_is_not_this_clusters(responder: LabDriver, tmp_path: Path) -> None:
     responder.take_snapshot()
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(tmp_path / "k")], check=True)
     words = arguments(responder)

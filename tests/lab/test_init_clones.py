@@ -10,7 +10,8 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.kit import LabResponder, mentions
+from tests.lab.kit import mentions
+from tests.support.driver.lab import LabDriver
 
 pytestmark = pytest.mark.lab
 
@@ -31,17 +32,17 @@ def clones() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def responder(clones: Lab, tmp_path: Path) -> LabResponder:
-    responder = LabResponder(clones, tmp_path)
+def responder(clones: Lab, tmp_path: Path) -> LabDriver:
+    responder = LabDriver(clones, tmp_path)
     clones.snapshot(responder.snapshot)
     return responder
 
 
-def sh(responder: LabResponder, host: str, text: str) -> str:
+def sh(responder: LabDriver, host: str, text: str) -> str:
     return responder.lab.exec(host, ["sh", "-c", text], check=True).stdout
 
 
-def init(responder: LabResponder, *hosts: str, code: int = 0) -> str:
+def init(responder: LabDriver, *hosts: str, code: int = 0) -> str:
     """What the command says on standard error."""
     words = [w for h in hosts for w in ("--host", f"root@{h}")]
     keys = ("--identity-file", responder.lab.identity, "--known-hosts-file", responder.lab.known_hosts)
@@ -51,7 +52,7 @@ def init(responder: LabResponder, *hosts: str, code: int = 0) -> str:
 
 
 @contextlib.contextmanager
-def known(responder: LabResponder, text: str) -> Iterator[None]:
+def known(responder: LabDriver, text: str) -> Iterator[None]:
     """The responder's known hosts are these for a while; the file's place is what leads into the lab's network."""
     before = responder.lab.known_hosts.read_text()
     responder.lab.known_hosts.write_text(text)
@@ -61,11 +62,11 @@ def known(responder: LabResponder, text: str) -> Iterator[None]:
         responder.lab.known_hosts.write_text(before)
 
 
-def nodes(responder: LabResponder) -> list[str]:
+def nodes(responder: LabDriver) -> list[str]:
     return [node["name"] for node in yaml.safe_load(responder.plan.read_text())["spec"]["nodes"]]
 
 
-def test_three_hosts_of_one_machine_id(responder: LabResponder) -> None:
+def test_three_hosts_of_one_machine_id(responder: LabDriver) -> None:
     for host in ("m1", "m2", "m3"):
         sh(responder, host, f"echo {ID} > /etc/machine-id")
     warned = init(responder, "10.0.1.10", "10.0.1.11", "10.0.1.12")
@@ -74,7 +75,7 @@ def test_three_hosts_of_one_machine_id(responder: LabResponder) -> None:
     responder.runbook("preview", "--check", responder.plan)
 
 
-def test_one_host_by_two_addresses(responder: LabResponder) -> None:
+def test_one_host_by_two_addresses(responder: LabDriver) -> None:
     link = "dev $(ip -o -4 addr show scope global | awk '{print $2; exit}')"
     again = "kill -HUP $(cat /run/sshd.pid); sleep 1"
     listen = "ListenAddress 10.0.1.60"
@@ -93,13 +94,13 @@ def test_one_host_by_two_addresses(responder: LabResponder) -> None:
     assert all(ip in retry for ip in ("10.0.1.10", "10.0.1.11", "10.0.1.12"))
 
 
-def test_one_host_typed_twice(responder: LabResponder) -> None:
+def test_one_host_typed_twice(responder: LabDriver) -> None:
     said = init(responder, "10.0.1.10", "10.0.1.11", "10.0.1.11", "10.0.1.12", code=2)
     assert "host-given-twice" in said
     assert not responder.plan.exists()
 
 
-def test_two_hosts_with_the_same_ssh_host_key(responder: LabResponder) -> None:
+def test_two_hosts_with_the_same_ssh_host_key(responder: LabDriver) -> None:
     own = {name: sh(responder, "m2", f"cat {KEY}{name}") for name in ("", ".pub")}
     other = {name: sh(responder, "m1", f"cat {KEY}{name}") for name in ("", ".pub")}
 

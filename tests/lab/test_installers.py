@@ -11,10 +11,11 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.conftest import NAME, eventually
+from tests.lab.conftest import NAME
 from tests.lab.faults.kit import begins
 from tests.lab.repairkit import on
 from tests.support.lab_operator import Operator
+from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
 MANIFESTS = "/etc/kubernetes/manifests"

@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.large_cluster import STOP, run_on_host
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
@@ -23,7 +23,7 @@ def responder(fresh_lab, tmp_path):
 
 
 def take_snapshot_of(lab, home):
-    responder = LabResponder(lab, home)
+    responder = LabDriver(lab, home)
     responder.take_snapshot()
     responder.write_plan()
     return responder
@@ -110,7 +110,7 @@ def test_kept_data_does_not_hinder_the_next_restore(responder):
 
 
 def test_nothing_is_kept_after_a_restore_from_the_only_survivor(fresh_lab, tmp_path):
-    responder = LabResponder(fresh_lab(nodes=3), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=3), tmp_path)
     create_object(responder, "orders")
     for host in ("m1", "m2"):
         run_on_host(responder.lab, host, f"{STOP}; rm -r /var/lib/etcd/member")

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.conftest import eventually
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 

@@ -9,8 +9,8 @@ import pytest
 from runbook.lab import Lab
 from runbook.lab.guest.jsonhttp import StreamEnded
 from tests.lab import watchkit as w
-from tests.lab.conftest import eventually
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 NODE_LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
@@ -34,7 +34,7 @@ def of_the_api(lab: Lab, host: str) -> str:
 
 def etcdctl(lab: Lab, *words: str) -> str:
     """On the first node."""
-    return LabResponder(lab, lab.dir).etcdctl("m1", *words)
+    return LabDriver(lab, lab.dir).etcdctl("m1", *words)
 
 
 # The API server.

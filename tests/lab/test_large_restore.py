@@ -12,9 +12,8 @@ import pytest
 from runbook.cluster import node_listing
 from runbook.model.step import RunInputs, Target
 from runbook.planfile import load
-from tests.lab.kit import LabResponder
 from tests.support import production_data, slow_line
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.ssh_bytes import SshBytes
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(1800)]
@@ -22,7 +21,7 @@ MB = int(os.environ.get("RUNBOOK_LINE_MB", "200"))
 
 
 def test_a_hosts_snapshot_travels_once_although_500_workers_are_gone(fresh_lab, tmp_path: Path) -> None:
-    responder = LabResponder(lab := fresh_lab(nodes=3), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=3), tmp_path)
     production_data.fill(lab, MB)
     responder.etcdctl("m2", "snapshot", "save", "/root/etcd.db")
     floor = 3 * len(zlib.compress(Path(f"/proc/{lab.host_pid('m2')}/root/root/etcd.db").read_bytes(), 1))
@@ -62,7 +61,7 @@ def test_a_hosts_snapshot_travels_once_although_500_workers_are_gone(fresh_lab, 
 
 
 def test_a_backup_over_a_slow_line_is_compressed(fresh_lab, tmp_path: Path) -> None:
-    responder = BackupResponder(lab := fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=1), tmp_path)
     responder.store.mkdir()
     size, plan = production_data.fill(lab, 20), responder.write_backup()
     with slow_line.slow_line(lab):

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.conftest import eventually
-from tests.lab.kit import LabResponder
 from tests.support import production_data
+from tests.support.driver.lab import LabDriver
 from tests.support.large_cluster import STOP, expire_certificates, run_on_host, triage, wipe
+from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 LITTLE = 5_000_000
@@ -20,7 +20,7 @@ METRICS = "python3 -c \"import urllib.request as u; print(u.urlopen('http://127.
 
 @pytest.fixture
 def responder(fresh_lab, tmp_path):
-    made = LabResponder(fresh_lab(nodes=3), tmp_path)
+    made = LabDriver(fresh_lab(nodes=3), tmp_path)
     run_on_host(made.lab, "m1", f"{KUBECTL} create namespace shop && {KUBECTL} delete namespace shop")
     made.put("/marked", "the value to damage")
     production_data.fill(made.lab, 12)
@@ -113,7 +113,7 @@ def test_data_is_given_up_only_after_the_disks_were_read(responder, monkeypatch)
 
 @pytest.mark.parametrize("units", ["", "etcd"])
 def test_each_supervisor_shows_the_kept_hashes(fresh_lab, tmp_path, units):
-    responder = LabResponder(fresh_lab(nodes=3, units=units), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=3, units=units), tmp_path)
     responder.lab.fill(objects=0, mb=3)
     responder.etcdctl("m1", "compact", "--physical", str(responder.revision("m1") - 1))
     eventually(

@@ -10,8 +10,9 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.conftest import NAME
-from tests.lab.kit import LabResponder, mentions
+from tests.lab.kit import mentions
 from tests.lab.proofkit import sh
+from tests.support.driver.lab import LabDriver
 from tests.support.journal_commands import ends
 
 pytestmark = pytest.mark.lab
@@ -32,15 +33,15 @@ def node() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def responder(node: Lab, tmp_path: Path) -> LabResponder:
+def responder(node: Lab, tmp_path: Path) -> LabDriver:
     """A snapshot, and a plan with little patience."""
-    responder = LabResponder(node, tmp_path)
+    responder = LabDriver(node, tmp_path)
     responder.take_snapshot()
     responder.write_plan(timeouts={"quorum": "15s", "apiServer": "15s"})
     return responder
 
 
-def halted(responder: LabResponder, container: str) -> str:
+def halted(responder: LabDriver, container: str) -> str:
     """What a resume says, that halts; what it says of a container's end stands in the journal too."""
     run = responder.lines()[0]["run"]
     told = responder.runbook("resume", run, code=4).stderr
@@ -51,7 +52,7 @@ def halted(responder: LabResponder, container: str) -> str:
     return told
 
 
-def test_an_etcd_in_a_crash_loop_and_then_an_api_server(responder: LabResponder) -> None:
+def test_an_etcd_in_a_crash_loop_and_then_an_api_server(responder: LabDriver) -> None:
     """A certificate of etcd's that went away after the checks, and once it is back, one of the API server's."""
     responder.kill_at(("run", responder.plan, "--yes"), ends("RestoreAside"))
     sh(responder.lab, "m1", f"mv {PKI}/etcd/peer.crt /root")

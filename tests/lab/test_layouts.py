@@ -13,13 +13,15 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.conftest import NAME, eventually
+from tests.lab.conftest import NAME
 from tests.lab.faults.kit import begins
-from tests.lab.faults.triage.damage import NAMESPACE, expire, takes_writes
-from tests.lab.kit import BUMP, enlarged
+from tests.lab.faults.triage.damage import expire
+from tests.lab.kit import enlarged
 from tests.lab.moments import RESUMED, ROLLED_BACK, Moments
 from tests.lab.repairkit import on, writing
+from tests.support.driver.witness import BUMP, NAMESPACE, takes_writes
 from tests.support.lab_operator import Operator
+from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 LAYOUTS = {

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from tests.lab.faults.kit import begins
-from tests.lab.kit import LabResponder
 from tests.lab.repairkit import members, on
+from tests.support.driver.lab import LabDriver
 from tests.support.remedies import type_remedy
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
@@ -22,7 +22,7 @@ systemctl start etcd
 
 
 def converted(lab, home):
-    responder = LabResponder(lab, home)
+    responder = LabDriver(lab, home)
     for host in lab.nodes:
         on(responder, host.name, CONVERT)
     lab.wait_healthy(180)

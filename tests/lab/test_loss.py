@@ -11,7 +11,8 @@ import pytest
 from runbook.lab import Lab
 from runbook.lab.handle import WAL_DIR
 from runbook.runs.journal import Line
-from tests.lab.kit import LabResponder, enlarged
+from tests.lab.kit import enlarged
+from tests.support.driver.lab import LabDriver
 from tests.support.lab_recovery import kill_etcd
 
 pytestmark = pytest.mark.lab
@@ -30,7 +31,7 @@ def keep_down(lab: Lab) -> None:
 def test_a_write_in_the_last_moment_halts_the_run_and_the_next_run_has_it(
     fresh_lab: Callable[..., Lab], tmp_path: Path
 ) -> None:
-    responder = LabResponder(lab := enlarged(fresh_lab(nodes=1)), tmp_path)
+    responder = LabDriver(lab := enlarged(fresh_lab(nodes=1)), tmp_path)
     keep_down(lab)
     run = ("run", responder.write_plan(snapshot={"from": "member://freshest"}), "--yes")
 
@@ -59,7 +60,7 @@ def test_the_count_has_the_writes_after_the_checks(
     fresh_lab: Callable[..., Lab], tmp_path: Path, strategy: str
 ) -> None:
     wal = WAL_DIR if strategy == "swap" else ""
-    responder = LabResponder(enlarged(fresh_lab(nodes=1, **({"wal_dir": wal} if wal else {}))), tmp_path)
+    responder = LabDriver(enlarged(fresh_lab(nodes=1, **({"wal_dir": wal} if wal else {}))), tmp_path)
     responder.put(ACCOUNT, "{}")
     responder.lab.snapshot(responder.snapshot)
     responder.put("/registry/configmaps/default/early", "{}")
@@ -82,7 +83,7 @@ def test_the_count_has_the_writes_after_the_checks(
 
 
 def test_the_writes_to_a_wiped_nodes_empty_cluster_are_counted(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = LabResponder(lab := enlarged(fresh_lab(nodes=3)), tmp_path)
+    responder = LabDriver(lab := enlarged(fresh_lab(nodes=3)), tmp_path)
     responder.put("era", "kept")
     kill_etcd(lab, "m3")
     for host in ("m2", "m1"):
@@ -108,7 +109,7 @@ def test_the_writes_to_a_wiped_nodes_empty_cluster_are_counted(fresh_lab: Callab
 def test_an_empty_cluster_that_has_overtaken_the_snapshot_does_not_count_as_the_old_one(
     fresh_lab: Callable[..., Lab], tmp_path: Path
 ) -> None:
-    responder = LabResponder(lab := enlarged(fresh_lab(nodes=1)), tmp_path)
+    responder = LabDriver(lab := enlarged(fresh_lab(nodes=1)), tmp_path)
     responder.put(PRECIOUS, "{}")
     revision = responder.take_snapshot()
     kill_etcd(lab, "m1", "rm -rf /var/lib/etcd/member")

@@ -8,8 +8,9 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
@@ -22,7 +23,7 @@ def shell(lab: Lab, text: str, host: str = "m1") -> str:
 
 
 def test_restore_and_finish(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = LabResponder(lab := fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=1), tmp_path)
     before, revision = shell(lab, f"cat {MANIFEST}"), responder.take_snapshot()
     inode = shell(lab, "stat -c %i /var/lib/etcd")
     responder.runbook("run", responder.write_plan(restore=STRATEGY), "--yes")
@@ -39,7 +40,7 @@ def test_restore_and_finish(fresh_lab: Callable[..., Lab], tmp_path: Path) -> No
 def test_a_restore_into_a_new_directory_can_be_undone_in_every_way_also_on_mount_points(
     fresh_lab: Callable[..., Lab], tmp_path: Path
 ) -> None:
-    responder = LabResponder(lab := fresh_lab(nodes=3, wal_dir=WAL), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=3, wal_dir=WAL), tmp_path)
     for host in ("m2", "m3"):
         shell(lab, "mount --bind /var/lib/etcd /var/lib/etcd", host)
     revision, before = responder.take_snapshot(), responder.tree()

@@ -23,10 +23,10 @@ from runbook.etcd_files.objects.decoding import Json, decode, load_table
 from runbook.lab.guest.jsonhttp import Client
 from tests.cluster.real.building import program
 from tests.cluster.real.releases import DEFAULT
-from tests.lab.conftest import eventually
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.members import Member, cluster
 from tests.support.objects import leaves, run_command, run_for_json
+from tests.support.patience import eventually
 from tools import kubernetes_types
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
@@ -242,7 +242,7 @@ def test_add_ons_are_found_through_a_real_api_server(api: Api) -> None:
 
 
 def test_a_snapshot_against_the_living_cluster(
-    responder: LabResponder, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+    responder: LabDriver, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setenv("TMPDIR", str(scratch))
@@ -267,7 +267,7 @@ def test_a_snapshot_against_the_living_cluster(
     assert not list(scratch.iterdir())
 
 
-def test_a_deleted_object_from_the_members_own_data(responder: LabResponder) -> None:
+def test_a_deleted_object_from_the_members_own_data(responder: LabDriver) -> None:
     name, plan = "configmaps/shop/gone", responder.write_plan()
     responder.put(f"/registry/{name}", json.dumps({"metadata": {}, "data": {"a": "1"}}))
     responder.etcdctl("m1", "del", f"/registry/{name}")

@@ -6,9 +6,10 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.addresses import move
-from tests.lab.conftest import NAME, eventually
-from tests.lab.kit import LabResponder
+from tests.lab.conftest import NAME
+from tests.support.driver.lab import LabDriver
 from tests.support.large_cluster import STOP, expire_certificates, run_on_host, triage
+from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 LATE = "/registry/configmaps/default/late"
@@ -18,7 +19,7 @@ GO_BACK = "cd /var/lib; mkdir etcd-from-backup; mv etcd/member etcd-from-backup;
 @pytest.fixture
 def responder(tmp_path):
     lab = Lab.up(NAME, nodes=1)
-    yield LabResponder(lab, tmp_path)
+    yield LabDriver(lab, tmp_path)
     lab.down()
 
 

@@ -10,9 +10,9 @@ import pytest
 
 from runbook.lab import Lab, toolchain
 from tests.lab import console, systems
-from tests.lab.conftest import eventually
 from tests.lab.console import BACKUPS, PASSWORD, SUDO, USER, next_command, sh, type_in
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.patience import eventually
 from tools import dist, standalone
 
 pytestmark = pytest.mark.lab
@@ -44,7 +44,7 @@ def arrive(lab: Lab, program: Path) -> None:
 
 def test_a_destroyed_cluster_comes_back_from_the_files_of_a_cron_script(fresh_lab, program, tmp_path):
     lab = fresh_lab(nodes=1)
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     arrive(lab, program)
     lab.fill(objects=50)
     oldest = lab.snapshot(tmp_path / "oldest.db")
@@ -63,7 +63,7 @@ def test_a_destroyed_cluster_comes_back_from_the_files_of_a_cron_script(fresh_la
 
 def test_a_run_goes_on_after_a_closed_terminal_and_a_reboot_and_is_adopted(fresh_lab, program, tmp_path):
     lab = fresh_lab(nodes=1)
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     arrive(lab, program)
     lab.fill(objects=50)
     revision = responder.take_snapshot()
@@ -103,7 +103,7 @@ def three(lab, program) -> Lab:
 
 
 def test_one_host_and_one_password_are_enough_for_a_restore_of_three(three, program, tmp_path):
-    lab, responder = three, LabResponder(three, tmp_path)
+    lab, responder = three, LabDriver(three, tmp_path)
     lab.fill(objects=50, mb=35)  # a large file is sent by a process of its own
     revision = responder.take_snapshot()
     sh(lab, "m2", "install -m 600 /dev/stdin /root/etcd.db", responder.snapshot.read_bytes())

@@ -12,15 +12,16 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, LabResponder
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
+from tests.support.lab_backups import assert_nothing_left_on_hosts
 from tests.support.login_environments import LOGIN, PKI
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 
 
-def preflight(responder: LabResponder, code: int = 0) -> list[dict[str, Any]]:
+def preflight(responder: LabDriver, code: int = 0) -> list[dict[str, Any]]:
     """What `preview --check` finds."""
     done = responder.runbook("preview", responder.plan, "--check", "--output", "json", code=code)
     document = json.loads(done.stdout)
@@ -29,9 +30,9 @@ def preflight(responder: LabResponder, code: int = 0) -> list[dict[str, Any]]:
 
 
 @pytest.fixture
-def responder(lab: Lab, tmp_path: Path) -> LabResponder:
+def responder(lab: Lab, tmp_path: Path) -> LabDriver:
     """The shared lab, and a plan with a snapshot."""
-    made = LabResponder(lab, tmp_path)
+    made = LabDriver(lab, tmp_path)
     made.take_snapshot()
     made.write_plan()
     return made
@@ -49,7 +50,7 @@ def login(lab: Lab) -> Iterator[str]:
         lab.exec(host.name, ["sh", "-c", text], check=True)
 
 
-def test_a_login_environment_reaches_no_tool(responder: LabResponder, login: str) -> None:
+def test_a_login_environment_reaches_no_tool(responder: LabDriver, login: str) -> None:
     """The checks see the living cluster, and the run completes."""
     found = preflight(responder)
     said = {f["check"]: f["saw"] for f in found if not f["host"]}
@@ -61,15 +62,15 @@ def test_a_login_environment_reaches_no_tool(responder: LabResponder, login: str
     responder.assert_restored(min(revision, BUMP))
 
 
-def test_a_login_environment_does_not_stop_a_backup(responder: LabResponder, login: str) -> None:
+def test_a_login_environment_does_not_stop_a_backup(responder: LabDriver, login: str) -> None:
     """Snapshots are taken and their objects are counted."""
-    keeper = BackupResponder(responder.lab, responder.home)
+    keeper = LabDriver(responder.lab, responder.home)
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup()
     saved = keeper.saved()
     assert saved["verified"]
     assert saved["kinds"]["secrets"] >= 1
-    keeper.nothing_left()
+    assert_nothing_left_on_hosts(keeper.lab)
 
 
 ONLY_SERVER = """
@@ -92,16 +93,16 @@ def as_client(lab: Lab, *words: str) -> bool:
     return lab.exec("m1", ["etcdctl", "--endpoints=https://127.0.0.1:2379", *flags, *words]).returncode == 0
 
 
-def blocked(responder: LabResponder, code: int = 3) -> dict[str, dict[str, Any]]:
+def blocked(responder: LabDriver, code: int = 3) -> dict[str, dict[str, Any]]:
     """The findings that block, by check."""
     return {f["check"]: f for f in preflight(responder, code) if f["severity"] == "blocks"}
 
 
 @pytest.fixture
-def lone(fresh_lab: Callable[..., Lab], tmp_path: Path) -> LabResponder:
+def lone(fresh_lab: Callable[..., Lab], tmp_path: Path) -> LabDriver:
     """One node whose etcd takes its server's certificate from no client, and a plan."""
     lab = fresh_lab(nodes=1)
-    made = LabResponder(lab, tmp_path)
+    made = LabDriver(lab, tmp_path)
     made.take_snapshot()
     made.write_plan(verify={})
     lab.exec("m1", ["sh", "-c", ONLY_SERVER, "sh", "m1"], check=True)
@@ -109,7 +110,7 @@ def lone(fresh_lab: Callable[..., Lab], tmp_path: Path) -> LabResponder:
     return made
 
 
-def test_a_certificate_that_etcd_refuses_from_a_client(lone: LabResponder) -> None:
+def test_a_certificate_that_etcd_refuses_from_a_client(lone: LabDriver) -> None:
     """Refused before the outage, with a pair that works. With that pair in the plan nothing of it is in the way.
 
     The lab's API server needs the server's certificate as a client and is down; a real one has its own.
@@ -125,7 +126,7 @@ def test_a_certificate_that_etcd_refuses_from_a_client(lone: LabResponder) -> No
     assert re.findall(r"\d+", next(f["saw"] for f in done if f["check"] == "Members")) == ["1", "1"]
 
 
-def test_a_dead_etcd_is_judged_by_the_certificate_itself(lone: LabResponder) -> None:
+def test_a_dead_etcd_is_judged_by_the_certificate_itself(lone: LabDriver) -> None:
     """And by what etcd.yaml allows."""
     lone.lab.exec("m1", ["systemctl", "stop", "kubelet"], check=True)
     lone.lab.exec("m1", ["sh", "-c", "kill $(pgrep -x etcd)"], check=True)
@@ -138,7 +139,7 @@ def test_a_dead_etcd_is_judged_by_the_certificate_itself(lone: LabResponder) -> 
     assert "--client-cert-allowed-hostname" in blocked(lone)["ClientCertificate"]["saw"]
 
 
-def test_init_writes_a_pair_that_etcd_accepts(lone: LabResponder) -> None:
+def test_init_writes_a_pair_that_etcd_accepts(lone: LabDriver) -> None:
     """Also where etcd is dead, as far as the certificates themselves show."""
     hosts: list[str | Path] = ["--host", f"root@{lone.lab.nodes[0].ip}", "--snapshot", lone.snapshot]
     keys: list[str | Path] = ["--identity-file", lone.lab.identity, "--known-hosts-file", lone.lab.known_hosts]
@@ -151,8 +152,8 @@ def test_init_writes_a_pair_that_etcd_accepts(lone: LabResponder) -> None:
         lone.lab.exec("m1", ["pkill", "-x", "etcd"])
 
 
-def test_a_backup_says_why_etcd_refuses_its_certificate(lone: LabResponder) -> None:
-    keeper = BackupResponder(lone.lab, lone.home)
+def test_a_backup_says_why_etcd_refuses_its_certificate(lone: LabDriver) -> None:
+    keeper = LabDriver(lone.lab, lone.home)
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup()
     done = keeper.save(code=3)
@@ -160,7 +161,7 @@ def test_a_backup_says_why_etcd_refuses_its_certificate(lone: LabResponder) -> N
     assert f"{CLIENT}.crt" in done.stderr + done.stdout
     keeper.write_backup(paths={"etcdCert": f"{CLIENT}.crt", "etcdKey": f"{CLIENT}.key"})
     keeper.saved()
-    keeper.nothing_left()
+    assert_nothing_left_on_hosts(keeper.lab)
 
 
 SLOW = """#!/bin/sh
@@ -170,7 +171,7 @@ exec {real} "$@"
 
 
 @pytest.mark.parametrize(("tool", "seconds"), [("etcdctl", 7.5), ("openssl", 6)])
-def test_a_busy_host_that_answers_late_blocks_nothing(responder: LabResponder, tool: str, seconds: float) -> None:
+def test_a_busy_host_that_answers_late_blocks_nothing(responder: LabDriver, tool: str, seconds: float) -> None:
     """The first answer takes half as long again as it may."""
     real = responder.lab.exec("m2", ["sh", "-c", f"command -v {tool}"], check=True).stdout.strip()
     text = SLOW.format(tool=tool, seconds=seconds, real=real)

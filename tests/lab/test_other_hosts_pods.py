@@ -17,17 +17,20 @@ import yaml
 from runbook.checks.preflight.members import ADD_MEMBER
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
-from tests.lab.conftest import NAME, eventually
-from tests.lab.kit import BUMP, LabResponder, mentions
+from tests.lab.conftest import NAME
+from tests.lab.kit import mentions
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.etcd_settings import CONFIG, into_config_file, into_variables
 from tests.support.lab_pod_edits import MANIFESTS, Edit, Pod, edit, put
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 
 Up = Callable[..., Lab]
 
 
-def init(responder: LabResponder, *, code: int = 0, snapshot: str = "") -> str:
+def init(responder: LabDriver, *, code: int = 0, snapshot: str = "") -> str:
     """``runbook init`` of all control planes, with the responder's snapshot or another one; what it said."""
     hosts = [word for h in responder.lab.nodes for word in ("--host", f"root@{h.ip}")]
     keys = ["--identity-file", str(responder.lab.identity), "--known-hosts-file", str(responder.lab.known_hosts)]
@@ -36,7 +39,7 @@ def init(responder: LabResponder, *, code: int = 0, snapshot: str = "") -> str:
     return done.stdout + done.stderr
 
 
-def said_by_etcd(responder: LabResponder, *args: str) -> str:
+def said_by_etcd(responder: LabDriver, *args: str) -> str:
     """What m1's member answers; "" while it is being restarted."""
     try:
         return responder.etcdctl("m1", *args)
@@ -44,7 +47,7 @@ def said_by_etcd(responder: LabResponder, *args: str) -> str:
         return ""
 
 
-def refused(responder: LabResponder) -> str:
+def refused(responder: LabDriver) -> str:
     """``runbook run``, which ends with 3 and changes nothing; what it said."""
     before = responder.tree()
     done = responder.runbook("run", responder.plan, "--yes", code=3)
@@ -54,9 +57,9 @@ def refused(responder: LabResponder) -> str:
 
 
 @pytest.fixture
-def responder(fresh_lab: Up, tmp_path: Path) -> LabResponder:
+def responder(fresh_lab: Up, tmp_path: Path) -> LabDriver:
     """One node of the test's own, with a snapshot and a plan."""
-    made = LabResponder(fresh_lab(nodes=1), tmp_path)
+    made = LabDriver(fresh_lab(nodes=1), tmp_path)
     made.take_snapshot()
     made.write_plan()
     return made
@@ -83,9 +86,9 @@ def halved() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def third(halved: Lab, tmp_path: Path) -> Iterator[LabResponder]:
+def third(halved: Lab, tmp_path: Path) -> Iterator[LabDriver]:
     """A plan of the dead node alone; its manifests are put back afterwards."""
-    responder = LabResponder(halved, tmp_path)
+    responder = LabDriver(halved, tmp_path)
     halved.snapshot(responder.snapshot)
     node = halved.host("m3")
     responder.write_plan(nodes=[{"name": "m3", "host": node.ip, "peerURLs": [f"https://{node.ip}:2380"]}])
@@ -152,7 +155,7 @@ FORMS: dict[str, Edit] = {
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_a_living_member_is_found_in_every_form(third: LabResponder, form: str) -> None:
+def test_a_living_member_is_found_in_every_form(third: LabDriver, form: str) -> None:
     edit(third.lab, "m3", "etcd.yaml", FORMS[form])
     said = refused(third)
     for name, ip in (("m1", "10.0.1.10"), ("m2", "10.0.1.11")):
@@ -165,7 +168,7 @@ def _alone(pod: Pod) -> None:
     pod.flag("initial-cluster", "m3=https://10.0.1.12:2380")
 
 
-def test_a_living_member_that_only_the_data_names(third: LabResponder) -> None:
+def test_a_living_member_that_only_the_data_names(third: LabDriver) -> None:
     """As on the first node of kubeadm's, whose etcd.yaml names itself alone."""
     # An etcd that is just starting would create an empty database before the old one is back.
     stop = "systemctl stop kubelet; crictl ps -q --name etcd | xargs -r crictl stop"
@@ -187,7 +190,7 @@ def test_a_living_member_that_only_the_data_names(third: LabResponder) -> None:
     assert found["do"] == ADD_MEMBER
 
 
-def test_a_living_etcd_that_only_the_api_server_names(third: LabResponder) -> None:
+def test_a_living_etcd_that_only_the_api_server_names(third: LabDriver) -> None:
     edit(third.lab, "m3", "etcd.yaml", _alone)
     edit(third.lab, "m3", "kube-apiserver.yaml", lambda p: p.flag("etcd-servers", "https://10.0.1.11:2379"))
     said = refused(third)
@@ -195,7 +198,7 @@ def test_a_living_etcd_that_only_the_api_server_names(third: LabResponder) -> No
     assert third.blocker("Peers", "https://10.0.1.11:2379")["do"] == ADD_MEMBER
 
 
-def test_a_living_member_whose_clients_are_elsewhere(third: LabResponder) -> None:
+def test_a_living_member_whose_clients_are_elsewhere(third: LabDriver) -> None:
     """Its client port is another one, and no file on the dead host says so: its peer port listens."""
     clients = "https://127.0.0.1:2379,https://10.0.1.10:12379"
 
@@ -217,7 +220,7 @@ def test_a_living_member_whose_clients_are_elsewhere(third: LabResponder) -> Non
     assert third.blocker("Peers", "https://10.0.1.10:2380")["do"] == ADD_MEMBER, "its peer port lists the members"
 
 
-def test_a_run_is_refused_if_members_are_discovered_through_dns(third: LabResponder) -> None:
+def test_a_run_is_refused_if_members_are_discovered_through_dns(third: LabDriver) -> None:
     edit(third.lab, "m3", "etcd.yaml", lambda p: p.command.append("--discovery-srv=example.com"))
     assert "--discovery-srv " in refused(third)
 
@@ -226,7 +229,7 @@ def test_a_run_is_refused_if_members_are_discovered_through_dns(third: LabRespon
 
 
 @pytest.mark.parametrize("form", ["--force-new-cluster", "-force-new-cluster=true", "ETCD_FORCE_NEW_CLUSTER"])
-def test_force_new_cluster_is_refused_as_a_flag_and_as_a_variable(responder: LabResponder, form: str) -> None:
+def test_force_new_cluster_is_refused_as_a_flag_and_as_a_variable(responder: LabDriver, form: str) -> None:
     def change(pod: Pod) -> None:
         if form.startswith("-"):
             pod.command.append(form)
@@ -237,7 +240,7 @@ def test_force_new_cluster_is_refused_as_a_flag_and_as_a_variable(responder: Lab
     assert f"{form.partition('=')[0]} " in refused(responder)
 
 
-def test_a_flag_that_is_off_or_only_weakens_is_no_reason_to_refuse(responder: LabResponder) -> None:
+def test_a_flag_that_is_off_or_only_weakens_is_no_reason_to_refuse(responder: LabDriver) -> None:
     edit(
         responder.lab,
         "m1",
@@ -269,7 +272,7 @@ def _no_namespace(pod: Pod) -> None:
     [(_named, "etcd-container"), (_no_namespace, "default")],
     ids=["name", "namespace"],
 )
-def test_a_pod_of_another_name(responder: LabResponder, change: Edit, found: str) -> None:
+def test_a_pod_of_another_name(responder: LabDriver, change: Edit, found: str) -> None:
     before = responder.lab.exec("m1", ["pgrep", "-x", "etcd"], check=True).stdout
     edit(responder.lab, "m1", "etcd.yaml", change)
     listens = [
@@ -289,7 +292,7 @@ def test_a_pod_of_another_name(responder: LabResponder, change: Edit, found: str
     assert responder.blocker("Listeners", " etcd ("), "what listens is not the container that the steps look for"
 
 
-def test_another_etcd_has_the_port(responder: LabResponder) -> None:
+def test_another_etcd_has_the_port(responder: LabDriver) -> None:
     """The distribution's etcd.service has 127.0.0.1:2379; kubeadm's etcd crash-loops. Nothing is lost."""
     text = f"""
 mv {MANIFESTS}/etcd.yaml /root/
@@ -340,7 +343,7 @@ def _shell(pod: Pod) -> None:
     ],
     ids=["config file", "downward", "flag and variable", "shell"],
 )
-def test_init_names_what_it_cannot_know(responder: LabResponder, change: Edit, named: list[str]) -> None:
+def test_init_names_what_it_cannot_know(responder: LabDriver, change: Edit, named: list[str]) -> None:
     edit(responder.lab, "m1", "etcd.yaml", change)
     said = init(responder, code=3)
     assert all(word in said for word in named), said
@@ -348,7 +351,7 @@ def test_init_names_what_it_cannot_know(responder: LabResponder, change: Edit, n
 
 
 def test_members_advertised_on_the_loopback(fresh_lab: Up, tmp_path: Path) -> None:
-    responder = LabResponder(fresh_lab(nodes=3), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=3), tmp_path)
     responder.take_snapshot()
     for host in responder.lab.nodes:
         edit(responder.lab, host.name, "etcd.yaml", lambda p: p.flag("advertise-client-urls", "https://127.0.0.1:2379"))
@@ -361,7 +364,7 @@ def test_members_advertised_on_the_loopback(fresh_lab: Up, tmp_path: Path) -> No
 
 @pytest.mark.long
 @pytest.mark.parametrize("way", ["config file", "variables"])
-def test_settings_elsewhere_and_an_api_server_behind_a_balancer(responder: LabResponder, way: str) -> None:
+def test_settings_elsewhere_and_an_api_server_behind_a_balancer(responder: LabDriver, way: str) -> None:
     """The API server has its own address and port. Another process has that port. crictl is uploaded."""
     lab, (host,) = responder.lab, responder.lab.nodes
 
@@ -395,7 +398,7 @@ def test_settings_elsewhere_and_an_api_server_behind_a_balancer(responder: LabRe
 
 
 def test_api_servers_that_name_all_members(fresh_lab: Up, tmp_path: Path) -> None:
-    responder = LabResponder(fresh_lab(nodes=3), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=3), tmp_path)
     revision = responder.take_snapshot()
     responder.write_plan()
     servers = ",".join(f"https://{h.ip}:2379" for h in responder.lab.nodes)
@@ -411,7 +414,7 @@ def test_api_servers_that_name_all_members(fresh_lab: Up, tmp_path: Path) -> Non
 
 def test_members_with_other_names_and_several_urls(fresh_lab: Up, tmp_path: Path) -> None:
     """Their pods end in the nodes' names; of the URLs that a member advertises, each is an endpoint for etcdctl."""
-    responder = LabResponder(fresh_lab(nodes=3), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=3), tmp_path)
     revision = responder.take_snapshot()
     for host in responder.lab.nodes:
 
@@ -437,7 +440,7 @@ def test_members_with_other_names_and_several_urls(fresh_lab: Up, tmp_path: Path
 # --- a snapshot that is packed ---
 
 
-def test_a_packed_snapshot_on_a_node(responder: LabResponder) -> None:
+def test_a_packed_snapshot_on_a_node(responder: LabDriver) -> None:
     """Its name does not say so. init's plan passes, and so does one that was written by hand."""
     name = "/opt/backup/snapshot.db"
     responder.lab.exec("m1", ["mkdir", "-p", "/opt/backup"], check=True)

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.kit import BUMP, LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.throttling import throttled
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(3600)]
@@ -24,7 +25,7 @@ def type_command(responder, line):
 
 
 def test_a_restore_succeeds_with_the_timeouts_that_triage_advises(fresh_lab, tmp_path):
-    responder = LabResponder(lab := fresh_lab(nodes=3), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=3), tmp_path)
     lab.fill(objects=20)
     responder.write_plan()
     revision = responder.take_snapshot()

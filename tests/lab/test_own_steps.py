@@ -4,15 +4,15 @@ from itertools import islice
 
 import pytest
 
-from tests.lab.conftest import eventually
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 ADMIN = "/etc/kubernetes/admin.conf"
 
 
 def test_kubectl_works_before_the_endpoint_is_up(fresh_lab, tmp_path):
-    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     responder.take_snapshot()
     endpoint_down = f"sed -i '/server:/s/:6443/:16443/' {ADMIN} && ! kubectl --kubeconfig {ADMIN} get namespaces"
     commands = {
@@ -27,7 +27,7 @@ def test_kubectl_works_before_the_endpoint_is_up(fresh_lab, tmp_path):
 
 def test_a_rollback_ends_a_hung_step_on_a_worker(fresh_lab, tmp_path):
     lab = fresh_lab(nodes=1, workers=1)
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     responder.take_snapshot()
     hung = {
         "name": "hang",

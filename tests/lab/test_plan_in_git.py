@@ -10,12 +10,13 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.faults.kit import begins
-from tests.lab.kit import BUMP, LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 
 pytestmark = pytest.mark.lab
 
 
-def approved_run(responder: LabResponder, source: str | Path) -> tuple[str | Path, ...]:
+def approved_run(responder: LabDriver, source: str | Path) -> tuple[str | Path, ...]:
     dry_run = responder.runbook("run", responder.plan, "--dry-run", "--snapshot", source, "--output", "json")
     return "run", responder.plan, "--snapshot", source, "--approve", json.loads(dry_run.stdout)["digest"]
 
@@ -24,7 +25,7 @@ def test_one_plan_file_serves_for_two_restores(
     fresh_lab: Callable[..., Lab], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab = fresh_lab(nodes=1)
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".ssh").mkdir()
     (tmp_path / ".ssh/config").write_text("User ops\n")

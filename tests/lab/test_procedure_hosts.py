@@ -18,10 +18,11 @@ from runbook.procedures.etcd.steps.prepare import LockHosts
 from runbook.procedures.etcd.steps.verify import RestartKubelets
 from runbook.supervisors.static_pods import crictl
 from runbook.supervisors.static_pods.supervisor import StaticPods
-from tests.lab.conftest import NAME, eventually
+from tests.lab.conftest import NAME
 from tests.lab.kit import etcd_ids
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, on_all, said, sh, succeeded
 from tests.lab.walkkit import FORWARD, Walk, a_walk, all_object, index_of, key, keys_of, objected, single
+from tests.support.patience import eventually
 from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.lab

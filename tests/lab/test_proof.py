@@ -22,7 +22,7 @@ from runbook.model.plan import Cluster
 from runbook.model.states import ProbeVerdict
 from runbook.model.step import Probe, Question, Result
 from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
-from tests.lab.conftest import NAME, eventually
+from tests.lab.conftest import NAME
 from tests.lab.kit import ETCD_ID, etcd_ids, mentions
 from tests.lab.proofkit import (
     ALARMS,
@@ -43,6 +43,7 @@ from tests.lab.proofkit import (
     plan_of,
     sh,
 )
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 

@@ -6,14 +6,14 @@ import shlex
 
 import pytest
 
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.stock_layouts import login
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
 
 def test_three_commands_give_snapshots_bundles_a_log_a_drill_and_metrics(fresh_lab, tmp_path, monkeypatch):
-    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     monkeypatch.setenv("RUNBOOK_CACHE_DIR", str(tmp_path / "cache"))
     places = ("--store", tmp_path / "store", "--metrics", tmp_path / "metrics")
     responder.runbook("init", "--kind=backup", *login(responder.lab), *places, "-o", responder.plan)

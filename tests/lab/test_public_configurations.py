@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.kit import BUMP, LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.public_configurations import IP, Member, load
 from tests.support.remedies import type_remedy
 
@@ -13,7 +14,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.long]
 CASES = load(Path(__file__).with_name("public_configurations.yaml"))
 
 
-def follow_remedies(responder: LabResponder) -> None:
+def follow_remedies(responder: LabDriver) -> None:
     """Type the command of each finding that blocks, until the dry run passes."""
     for _ in range(3):
         preview = responder.runbook("preview", "--check", responder.plan, "--output=json", code=None)
@@ -34,7 +35,7 @@ def test_a_restore_completes(name, fresh_lab, tmp_path):
     configuration = CASES[name]
     lab = fresh_lab(nodes=1, units="" if configuration.volumes else "etcd", wait=180)
     lab.fill(objects=5)
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     member = Member(lab, configuration)
     member.install(responder.snapshot)
     member.enter_state()

@@ -9,8 +9,8 @@ import pytest
 
 from tests.lab.addresses import move
 from tests.lab.faults.kit import begins
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import LEFT, furnished, members, on, plan, writing
+from tests.support.driver.lab import LabDriver
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 FILES = "find /etc/kubernetes /etc/hosts -type f -exec cksum {} + | sort"
@@ -18,22 +18,22 @@ KUBECTL = "kubectl --kubeconfig /etc/kubernetes/admin.conf"
 INFO = "/registry/configmaps/kube-public/cluster-info"
 
 
-def make_responder(lab, home: Path) -> Responder:
-    responder = furnished(Responder(lab, home))
+def make_responder(lab, home: Path) -> LabDriver:
+    responder = furnished(LabDriver(lab, home))
     data = {"kubeconfig": "clusters:\n- cluster: {server: 'https://10.0.1.10:6443'}\n"}
     meta = {"name": "cluster-info", "namespace": "kube-public"}
     responder.put(INFO, json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data}))
     return responder
 
 
-def offered(responder: Responder) -> str:
+def offered(responder: LabDriver) -> str:
     found = responder.triage("-o", "plans")
     assert found["recommended"] == "investigate"
     assert found["ways"]["readdress"]["plan"], found["ways"]["readdress"]
     return str(responder.home / found["ways"]["readdress"]["plan"])
 
 
-def assert_moved(responder: Responder) -> None:
+def assert_moved(responder: LabDriver) -> None:
     lab = responder.lab
     assert {name: one["peerURLs"] for name, one in members(responder).items()} == {
         host.name: [f"https://{host.ip}:2380"] for host in lab.nodes

@@ -17,8 +17,10 @@ from runbook.members.recovery.disks import HostDisk, open_host_disks
 from runbook.members.recovery.rebuild import open_database
 from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
-from tests.lab.kit import BUMP, LabResponder, enlarged
+from tests.lab.kit import enlarged
 from tests.lab.moments import PARTS
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.lab_recovery import NAMESPACE, VALUE, kill_etcd, notes
 
 pytestmark = pytest.mark.lab
@@ -34,15 +36,13 @@ for _ in range(300):
 """
 
 
-def create(responder: LabResponder, key: str) -> None:
+def create(responder: LabDriver, key: str) -> None:
     responder.put(key, json.dumps({"metadata": {"name": key.rpartition("/")[2]}, "data": {"a": VALUE}}))
 
 
 @pytest.mark.every_series
 @pytest.mark.in_ci(first=True)
-def test_a_deleted_namespace_comes_back(
-    responder: LabResponder, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
+def test_a_deleted_namespace_comes_back(responder: LabDriver, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setenv("TMPDIR", str(scratch))
     responder.lab.snapshot(responder.snapshot)
@@ -77,7 +77,7 @@ def test_a_deleted_namespace_comes_back(
 
 
 @pytest.mark.long
-def test_a_cluster_with_quorum_must_be_asked_for(responder: LabResponder) -> None:
+def test_a_cluster_with_quorum_must_be_asked_for(responder: LabDriver) -> None:
     responder.put("era", "kept")
     plan = responder.write_plan(snapshot={"from": "member://m2"})
     refused = responder.runbook("run", plan, "--yes", "--output=json", code=3)
@@ -91,7 +91,7 @@ def test_a_cluster_with_quorum_must_be_asked_for(responder: LabResponder) -> Non
 
 
 @pytest.mark.long
-def test_a_running_member_streams_its_database(responder: LabResponder, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_running_member_streams_its_database(responder: LabDriver, monkeypatch: pytest.MonkeyPatch) -> None:
     plan = load(responder.write_plan())
     monkeypatch.setattr(HostDisk, "_try_file_copy", lambda *_: False)
 
@@ -108,7 +108,7 @@ def test_a_running_member_streams_its_database(responder: LabResponder, monkeypa
 
 @pytest.mark.long
 def test_one_disk_of_three_with_its_own_wal_directory(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = LabResponder(lab := enlarged(fresh_lab(nodes=3, wal_dir=WAL_DIR)), tmp_path)
+    responder = LabDriver(lab := enlarged(fresh_lab(nodes=3, wal_dir=WAL_DIR)), tmp_path)
     # m1 will start an empty cluster, whose revision would overtake that of a young lab within seconds.
     lab.exec("m3", ["python3", "-c", MANY_WRITES], check=True, timeout=180)
     responder.etcdctl("m3", "put", "era", "kept")
@@ -125,7 +125,7 @@ def test_one_disk_of_three_with_its_own_wal_directory(fresh_lab: Callable[..., L
 
 
 @pytest.mark.long
-def test_quorum_that_returns_halts_the_restore(responder: LabResponder) -> None:
+def test_quorum_that_returns_halts_the_restore(responder: LabDriver) -> None:
     for host in ("m1", "m2"):
         kill_etcd(responder.lab, host, "mv /etc/kubernetes/pki/etcd/peer.key /root; systemctl start kubelet")
     run = ("run", responder.write_plan(snapshot={"from": "member://freshest"}), "--yes")
@@ -154,7 +154,7 @@ def test_killed_at_every_line_before_the_hosts_have_the_snapshot(
     fresh_lab: Callable[..., Lab], tmp_path: Path, part: int
 ) -> None:
     """From then on, the source plays no part, and the sweep on the fake hosts applies."""
-    responder = LabResponder(enlarged(fresh_lab(nodes=1)), tmp_path)
+    responder = LabDriver(enlarged(fresh_lab(nodes=1)), tmp_path)
     responder.put("era", "kept")
     run = ("run", responder.write_plan(snapshot={"from": "member://freshest?force=true"}), "--yes")
     responder.runbook(*run)

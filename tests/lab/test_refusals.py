@@ -14,7 +14,9 @@ import pytest
 
 from runbook.guidance import explanation, foreign_lock
 from runbook.lab import Lab
-from tests.lab.kit import BUMP, LabResponder, mentions
+from tests.lab.kit import mentions
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.errors import next_steps
 
 pytestmark = pytest.mark.lab
@@ -30,9 +32,9 @@ def good(shared_lab: Lab) -> bytes:
 
 
 @pytest.fixture
-def responder(lab: Lab, tmp_path: Path) -> LabResponder:
+def responder(lab: Lab, tmp_path: Path) -> LabDriver:
     """The shared lab and a plan."""
-    made = LabResponder(lab, tmp_path)
+    made = LabDriver(lab, tmp_path)
     made.write_plan()
     return made
 
@@ -57,7 +59,7 @@ DAMAGES: dict[str, Callable[[bytes], bytes]] = {
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
-def test_a_damaged_snapshot_never_reaches_a_host(responder: LabResponder, good: bytes, damage: str) -> None:
+def test_a_damaged_snapshot_never_reaches_a_host(responder: LabDriver, good: bytes, damage: str) -> None:
     before = responder.tree()
     responder.snapshot.write_bytes(DAMAGES[damage](good))
     done = responder.runbook("run", responder.plan, "--yes", code=3)
@@ -66,7 +68,7 @@ def test_a_damaged_snapshot_never_reaches_a_host(responder: LabResponder, good: 
     assert responder.tree() == before
 
 
-def test_a_snapshot_still_being_written(responder: LabResponder, good: bytes) -> None:
+def test_a_snapshot_still_being_written(responder: LabDriver, good: bytes) -> None:
     part = responder.home / "etcd.db.part"
     part.write_bytes(good)
     responder.write_plan(snapshot={"from": f"file://{part}"})
@@ -75,7 +77,7 @@ def test_a_snapshot_still_being_written(responder: LabResponder, good: bytes) ->
     assert ".part" in done.stderr
 
 
-def test_a_damaged_snapshot_on_a_host(responder: LabResponder, good: bytes) -> None:
+def test_a_damaged_snapshot_on_a_host(responder: LabDriver, good: bytes) -> None:
     responder.lab.exec_bytes("m2", ["sh", "-c", "mkdir -p /opt/backup; cat > /opt/backup/bad.db"], input=flipped(good))
     responder.write_plan(snapshot={"from": "host://m2/opt/backup/bad.db"})
     before = responder.tree()
@@ -84,7 +86,7 @@ def test_a_damaged_snapshot_on_a_host(responder: LabResponder, good: bytes) -> N
     assert responder.tree() == before
 
 
-def test_all_hosts_are_reported_at_once(responder: LabResponder, good: bytes) -> None:
+def test_all_hosts_are_reported_at_once(responder: LabDriver, good: bytes) -> None:
     """Three different faults on three hosts: all are told, and nothing is left of the run."""
     responder.snapshot.write_bytes(good)
     lab = responder.lab
@@ -113,7 +115,7 @@ def test_all_hosts_are_reported_at_once(responder: LabResponder, good: bytes) ->
     assert responder.status()["closed"]
 
 
-def test_another_run_holds_a_host(responder: LabResponder, good: bytes) -> None:
+def test_another_run_holds_a_host(responder: LabDriver, good: bytes) -> None:
     responder.snapshot.write_bytes(good)
     lock = '{"run": "other-20260101t000000z-beef", "holder": "ada@bastion", "since": "2026-01-01T00:00:00Z"}'
     responder.lab.exec("m3", ["sh", "-c", 'echo "$1" > /var/lib/etcd-runbook.lock', "sh", lock], check=True)
@@ -130,7 +132,7 @@ def test_another_run_holds_a_host(responder: LabResponder, good: bytes) -> None:
     assert explanation.UNCHANGED not in done.stderr
 
 
-def test_a_bump_too_small_is_refused_with_one_that_would_do(responder: LabResponder) -> None:
+def test_a_bump_too_small_is_refused_with_one_that_would_do(responder: LabDriver) -> None:
     responder.take_snapshot()
     for number in range(20):
         responder.put("more", str(number))
@@ -140,7 +142,7 @@ def test_a_bump_too_small_is_refused_with_one_that_would_do(responder: LabRespon
     assert any(word.strip(".,;:()").isdigit() and int(word.strip(".,;:()")) >= 20 for word in done.stderr.split())
 
 
-def test_a_bump_found_too_small_in_the_outage_halts(responder: LabResponder) -> None:
+def test_a_bump_found_too_small_in_the_outage_halts(responder: LabDriver) -> None:
     """Nothing speaks against it before; what is written until the API servers are down does. Then: back."""
     responder.take_snapshot()
     least = responder.revision("m1")
@@ -155,14 +157,14 @@ def test_a_bump_found_too_small_in_the_outage_halts(responder: LabResponder) -> 
     responder.runbook("finish", "--yes")
 
 
-def test_nobody_to_confirm(responder: LabResponder, good: bytes) -> None:
+def test_nobody_to_confirm(responder: LabDriver, good: bytes) -> None:
     responder.snapshot.write_bytes(good)
     done = responder.runbook("run", responder.plan, code=2)
     assert "--yes" in done.stderr
     assert not responder.lines()
 
 
-def test_a_terminal_is_asked(responder: LabResponder, good: bytes) -> None:
+def test_a_terminal_is_asked(responder: LabDriver, good: bytes) -> None:
     responder.snapshot.write_bytes(good)
     leader, follower = pty.openpty()
     env = {**os.environ, "RUNBOOK_STATE_DIR": str(responder.home / "state")}
@@ -177,7 +179,7 @@ def test_a_terminal_is_asked(responder: LabResponder, good: bytes) -> None:
     assert not responder.lines()
 
 
-def test_the_approval_of_another_plan_is_refused(responder: LabResponder, good: bytes) -> None:
+def test_the_approval_of_another_plan_is_refused(responder: LabDriver, good: bytes) -> None:
     responder.snapshot.write_bytes(good)
     digest = responder.runbook("preview", responder.plan).stdout.splitlines()[-1].removeprefix("digest: ")
     responder.write_plan(cluster={"bumpRevision": BUMP + 1})
@@ -186,7 +188,7 @@ def test_the_approval_of_another_plan_is_refused(responder: LabResponder, good: 
     assert not responder.lines()
 
 
-def test_a_changed_host_key(responder: LabResponder, good: bytes) -> None:
+def test_a_changed_host_key(responder: LabDriver, good: bytes) -> None:
     responder.snapshot.write_bytes(good)
     known = responder.lab.known_hosts
     text = known.read_text()
@@ -202,7 +204,7 @@ def test_a_changed_host_key(responder: LabResponder, good: bytes) -> None:
     assert str(known) in done.stderr
 
 
-def test_sudo_that_asks_for_a_password(responder: LabResponder, good: bytes) -> None:
+def test_sudo_that_asks_for_a_password(responder: LabDriver, good: bytes) -> None:
     responder.snapshot.write_bytes(good)
     ssh = {"user": "ops", "identityFile": str(responder.lab.identity), "knownHostsFile": str(responder.lab.known_hosts)}
     responder.write_plan(ssh=ssh)
@@ -215,7 +217,7 @@ def test_sudo_that_asks_for_a_password(responder: LabResponder, good: bytes) -> 
     assert "m2" in done.stderr
 
 
-def test_two_engines_on_one_run(responder: LabResponder) -> None:
+def test_two_engines_on_one_run(responder: LabDriver) -> None:
     revision = responder.take_snapshot()
     process = responder.popen("run", responder.plan, "--yes")
     while process.poll() is None and not any(line["event"] == "begin" for line in responder.lines()):
@@ -228,7 +230,7 @@ def test_two_engines_on_one_run(responder: LabResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_an_edited_plan_is_not_resumed(responder: LabResponder) -> None:
+def test_an_edited_plan_is_not_resumed(responder: LabDriver) -> None:
     revision = responder.take_snapshot()
     responder.kill_at(
         ("run", responder.plan, "--yes"), lambda line: line["event"] == "begin" and line["step"] == "StopEtcd"

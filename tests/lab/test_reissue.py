@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.conftest import eventually
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import finish, furnished, on, plan
+from tests.support.driver.lab import LabDriver
+from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 PKI = "/etc/kubernetes/pki"
@@ -20,13 +20,13 @@ printf 'name: "m1"\\nadvertiseAddress: "10.0.1.10"\\n' > /root/k.yaml
 kubeadm init phase certs all --config /root/k.yaml"""
 
 
-def reboot(responder: Responder, *hosts: str) -> None:
+def reboot(responder: LabDriver, *hosts: str) -> None:
     for host in hosts:
         responder.lab.crash(host)
         responder.lab.boot(host)
 
 
-def follow(responder: Responder) -> None:
+def follow(responder: LabDriver) -> None:
     found = responder.triage("-o", "plans")
     assert found["recommended"] == "reissue-certificates"
     responder.follow(found["ways"]["reissue-certificates"])
@@ -44,7 +44,7 @@ def follow(responder: Responder) -> None:
 
 
 def test_copies_of_the_first_hosts_certificates(fresh_lab, tmp_path: Path) -> None:
-    responder = furnished(Responder(fresh_lab(), tmp_path))
+    responder = furnished(LabDriver(fresh_lab(), tmp_path))
     packed = on(responder, "m1", f"tar -C {PKI} -c . | base64")
     for host in ("m2", "m3"):
         responder.lab.exec(host, ["sh", "-ec", f"base64 -d | tar -C {PKI} -x"], packed, check=True)
@@ -57,7 +57,7 @@ def test_copies_of_the_first_hosts_certificates(fresh_lab, tmp_path: Path) -> No
 def test_a_host_with_another_etcd_ca_gets_the_ca_of_the_cluster(
     fresh_lab, tmp_path: Path, layout: dict[str, str]
 ) -> None:
-    responder = furnished(Responder(fresh_lab(**layout), tmp_path))
+    responder = furnished(LabDriver(fresh_lab(**layout), tmp_path))
     on(responder, "m1", ANOTHER_CA)
     reboot(responder, "m1")
     follow(responder)
@@ -65,7 +65,7 @@ def test_a_host_with_another_etcd_ca_gets_the_ca_of_the_cluster(
 
 
 def test_lost_pairs_are_issued_and_rolled_back(fresh_lab, tmp_path: Path) -> None:
-    responder = furnished(Responder(fresh_lab(nodes=1), tmp_path))
+    responder = furnished(LabDriver(fresh_lab(nodes=1), tmp_path))
     on(responder, "m1", f"cd {PKI}; rm apiserver.* etcd/peer.crt; : > apiserver-kubelet-client.crt")
     reboot(responder, "m1")
     before = on(responder, "m1", FILES)

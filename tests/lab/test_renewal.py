@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.conftest import eventually
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import MANIFESTS, finish, furnished, on, plan
+from tests.support.driver.lab import LabDriver
 from tests.support.expiry import EXPIRE
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 TOP = "/etc/kubernetes"
@@ -20,11 +20,11 @@ POD = """{apiVersion: v1, kind: Pod, metadata: {name: NAME}, spec: {volumes: [{n
 
 
 @pytest.fixture
-def responder(lab: Lab, tmp_path: Path) -> Responder:
-    return furnished(Responder(lab, tmp_path))
+def responder(lab: Lab, tmp_path: Path) -> LabDriver:
+    return furnished(LabDriver(lab, tmp_path))
 
 
-def test_hosts_take_turns_and_what_mounts_a_renewed_file_is_restarted_also_by_the_undo(responder: Responder) -> None:
+def test_hosts_take_turns_and_what_mounts_a_renewed_file_is_restarted_also_by_the_undo(responder: LabDriver) -> None:
     def containers() -> dict[str, str]:
         names = ("etcd", "other", "vip", "kube-apiserver", "kube-scheduler")
         eventually("all pods run", lambda: on(responder, "m1", "crictl ps -q").count("\n") >= 6)
@@ -54,7 +54,7 @@ def test_hosts_take_turns_and_what_mounts_a_renewed_file_is_restarted_also_by_th
     finish(responder)
 
 
-def test_a_cluster_whose_certificates_have_all_expired_comes_back(responder: Responder) -> None:
+def test_a_cluster_whose_certificates_have_all_expired_comes_back(responder: LabDriver) -> None:
     for host in ("m1", "m2", "m3"):
         on(
             responder,

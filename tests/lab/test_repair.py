@@ -8,11 +8,12 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.conftest import eventually
-from tests.lab.faults.triage.damage import do, takes_writes
-from tests.lab.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import do
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import MANIFESTS, finish, furnished, members, on, plan, writing
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import takes_writes
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 END_DATES = """
@@ -23,8 +24,8 @@ for f in *.conf; do echo "$f $(grep certificate-data "$f" | cksum)"; done
 
 
 @pytest.fixture
-def responder(lab: Lab, tmp_path: Path) -> Responder:
-    return furnished(Responder(enlarged(lab), tmp_path))
+def responder(lab: Lab, tmp_path: Path) -> LabDriver:
+    return furnished(LabDriver(enlarged(lab), tmp_path))
 
 
 def at(step: str, to: str = "ACTING"):
@@ -32,7 +33,7 @@ def at(step: str, to: str = "ACTING"):
 
 
 @pytest.mark.every_series
-def test_a_member_is_replaced_while_the_cluster_takes_writes(responder: Responder) -> None:
+def test_a_member_is_replaced_while_the_cluster_takes_writes(responder: LabDriver) -> None:
     before, file = members(responder), plan(responder, {"replace": "m2"})
     on(responder, "m2", "mv /usr/local/bin/etcdctl /root")  # as on a stock host, only etcd's container has one
     digest = responder.runbook("preview", "--check", file).stdout.split()[-1]
@@ -58,7 +59,7 @@ def test_a_member_is_replaced_while_the_cluster_takes_writes(responder: Responde
     finish(responder)
 
 
-def test_a_repair_that_would_cost_the_quorum_changes_nothing(responder: Responder) -> None:
+def test_a_repair_that_would_cost_the_quorum_changes_nothing(responder: LabDriver) -> None:
     do(responder, "stop m3")
     before = members(responder)
     for entry in ({"remove": "m2"}, {"replace": "m2"}, {"add": "m2"}, {"remove": "m9"}):
@@ -70,7 +71,7 @@ def test_a_repair_that_would_cost_the_quorum_changes_nothing(responder: Responde
     finish(responder)
 
 
-def test_a_rollback_before_the_removal_starts_the_api_server_again(responder: Responder) -> None:
+def test_a_rollback_before_the_removal_starts_the_api_server_again(responder: LabDriver) -> None:
     before = members(responder)
     responder.kill_at(("run", plan(responder, {"replace": "m1"}), "--yes"), at("StopClients-1"))
     responder.runbook("rollback")
@@ -79,7 +80,7 @@ def test_a_rollback_before_the_removal_starts_the_api_server_again(responder: Re
     finish(responder)
 
 
-def test_a_dead_hosts_member_is_removed_and_later_added(responder: Responder) -> None:
+def test_a_dead_hosts_member_is_removed_and_later_added(responder: LabDriver) -> None:
     responder.lab.crash("m3")
     responder.runbook("run", plan(responder, {"remove": "m3"}), "--yes")
     assert set(members(responder)) == {"m1", "m2"}
@@ -90,7 +91,7 @@ def test_a_dead_hosts_member_is_removed_and_later_added(responder: Responder) ->
     finish(responder)
 
 
-def test_the_cluster_shrinks_to_one_member_and_grows_back(responder: Responder) -> None:
+def test_the_cluster_shrinks_to_one_member_and_grows_back(responder: LabDriver) -> None:
     with writing(responder, "m2") as writes:
         responder.runbook("run", plan(responder, {"remove": "m1"}, {"remove": "m3"}), "--yes")
         assert set(members(responder, "m2")) == {"m2"}
@@ -105,7 +106,7 @@ def test_the_cluster_shrinks_to_one_member_and_grows_back(responder: Responder) 
     finish(responder)
 
 
-def test_a_repair_that_is_given_up_leaves_no_learner_and_can_be_finished_by_another(responder: Responder) -> None:
+def test_a_repair_that_is_given_up_leaves_no_learner_and_can_be_finished_by_another(responder: LabDriver) -> None:
     responder.kill_at(("run", plan(responder, {"replace": "m1"}), "--yes"), at("StartLearner-1"))
     responder.runbook("rollback", "--give-up")
     assert set(members(responder, "m2")) == {"m2", "m3"}
@@ -117,8 +118,8 @@ def test_a_repair_that_is_given_up_leaves_no_learner_and_can_be_finished_by_anot
     finish(responder)
 
 
-def test_another_machine_takes_a_repair_over(responder: Responder, tmp_path_factory: pytest.TempPathFactory) -> None:
-    lab, other = responder.lab, Responder(responder.lab, tmp_path_factory.mktemp("other"))
+def test_another_machine_takes_a_repair_over(responder: LabDriver, tmp_path_factory: pytest.TempPathFactory) -> None:
+    lab, other = responder.lab, LabDriver(responder.lab, tmp_path_factory.mktemp("other"))
     responder.kill_at(("run", plan(responder, {"replace": "m3"}), "--yes"), at("StartLearner-1"))
     login = (f"--identity-file={lab.identity}", f"--known-hosts-file={lab.known_hosts}")
     other.runbook("adopt", f"--host={lab.nodes[1].ip}", *login)
@@ -129,7 +130,7 @@ def test_another_machine_takes_a_repair_over(responder: Responder, tmp_path_fact
 
 @pytest.mark.every_series
 def test_certificates_are_renewed_without_a_restart_of_etcd_and_a_rollback_brings_the_old_ones(
-    responder: Responder,
+    responder: LabDriver,
 ) -> None:
     def seen() -> tuple[set[str], str, str]:
         pods = (on(responder, "m2", f"crictl ps -q --name '^{name}$'") for name in ("etcd", "kube-apiserver"))
@@ -147,7 +148,7 @@ def test_certificates_are_renewed_without_a_restart_of_etcd_and_a_rollback_bring
     finish(responder)
 
 
-def test_the_expired_certificate_of_a_kubelet_is_renewed(responder: Responder) -> None:
+def test_the_expired_certificate_of_a_kubelet_is_renewed(responder: LabDriver) -> None:
     pem, pki = "/var/lib/kubelet/pki/kubelet-client-current.pem", "/etc/kubernetes/pki"
     do(responder, "expire_kubelet m3", "stop-kubelet m3")
     way = responder.triage()["ways"]["renew-certificates"]
@@ -157,7 +158,7 @@ def test_the_expired_certificate_of_a_kubelet_is_renewed(responder: Responder) -
     finish(responder)
 
 
-def test_a_restart_replaces_the_pod_of_a_manifest_that_was_edited_without_a_kubelet(responder: Responder) -> None:
+def test_a_restart_replaces_the_pod_of_a_manifest_that_was_edited_without_a_kubelet(responder: LabDriver) -> None:
     """The old etcd hangs with its ports open, so the new kubelet reaches no API server, and removes no pod."""
     old = on(responder, "m2", "crictl ps -q --name '^etcd$'").strip()
     pid = on(responder, "m2", f"crictl inspect -o go-template --template '{{{{.info.pid}}}}' {old}").strip()
@@ -169,7 +170,7 @@ def test_a_restart_replaces_the_pod_of_a_manifest_that_was_edited_without_a_kube
     finish(responder)
 
 
-def test_a_copy_of_another_members_data_is_not_restarted(responder: Responder) -> None:
+def test_a_copy_of_another_members_data_is_not_restarted(responder: LabDriver) -> None:
     do(responder, "stop m2", "wipe m2", "copy_data m2")
     refused = responder.runbook("run", plan(responder, {"restart": "m2"}), "--yes", "--output=json", code=3)
     events = map(json.loads, refused.stdout.splitlines())
@@ -179,7 +180,7 @@ def test_a_copy_of_another_members_data_is_not_restarted(responder: Responder) -
     finish(responder)
 
 
-def test_a_first_node_without_data_does_not_start_empty_with_its_new_key(responder: Responder) -> None:
+def test_a_first_node_without_data_does_not_start_empty_with_its_new_key(responder: LabDriver) -> None:
     do(responder, "stop m1", "wipe m1", "remove-key m1", "start m1")
     responder.runbook("run", plan(responder, {"renewCertificates": "m1", "filesOnly": True}), "--yes")
     finish(responder)
@@ -191,7 +192,7 @@ def test_a_first_node_without_data_does_not_start_empty_with_its_new_key(respond
 
 
 @pytest.mark.every_series
-def test_an_alarm_is_cleared_with_the_leader_defragmented_last(responder: Responder) -> None:
+def test_an_alarm_is_cleared_with_the_leader_defragmented_last(responder: LabDriver) -> None:
     def statuses() -> list[dict]:
         return json.loads(responder.etcdctl("m1", "endpoint", "status", "--cluster", "-w", "json"))
 
@@ -209,7 +210,7 @@ def test_an_alarm_is_cleared_with_the_leader_defragmented_last(responder: Respon
     finish(responder)
 
 
-def test_a_newcomer_that_was_promoted_by_hand_is_not_stopped_by_a_rollback(responder: Responder) -> None:
+def test_a_newcomer_that_was_promoted_by_hand_is_not_stopped_by_a_rollback(responder: LabDriver) -> None:
     responder.runbook("run", plan(responder, {"remove": "m3"}), "--yes")
     responder.runbook("finish", "--yes")
     responder.kill_at(("run", plan(responder, {"add": "m3"}), "--yes"), at("StartLearner-1", "DONE"))
@@ -227,7 +228,7 @@ def test_a_newcomer_that_was_promoted_by_hand_is_not_stopped_by_a_rollback(respo
     finish(responder)
 
 
-def test_a_repair_can_be_given_up_without_a_quorum(responder: Responder) -> None:
+def test_a_repair_can_be_given_up_without_a_quorum(responder: LabDriver) -> None:
     file = plan(responder, {"replace": "m3"}, timeouts={"quorum": "40s"})
     responder.kill_at(("run", file, "--yes"), at("StartLearner-1"))
     responder.lab.crash("m2")

@@ -7,15 +7,16 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.conftest import eventually
-from tests.lab.faults.triage.damage import do, raise_alarm, takes_writes
-from tests.lab.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import do, raise_alarm
 from tests.lab.repairkit import MANIFESTS, members, on, plan
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import takes_writes
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 
 
-def restart_with(responder: Responder, host: str, flag: str) -> None:
+def restart_with(responder: LabDriver, host: str, flag: str) -> None:
     do(responder, f"stop {host}")
     on(responder, host, "crictl pods -q --label component=etcd | xargs -r crictl stopp")
     on(responder, host, f"sed -i 's/^\\( *- \\)--name=.*/&\\n\\1{flag}/' {MANIFESTS}/etcd.yaml")
@@ -24,7 +25,7 @@ def restart_with(responder: Responder, host: str, flag: str) -> None:
 
 
 def test_a_resumed_removal_waits_for_the_quorum_without_etcds_own_guard(fresh_lab, tmp_path: Path) -> None:
-    responder = Responder(fresh_lab(), tmp_path)
+    responder = LabDriver(fresh_lab(), tmp_path)
     restart_with(responder, "m1", "--strict-reconfig-check=false")
     file = plan(responder, {"replace": "m3"}, timeouts={"quorum": "10s"})
     responder.kill_at(("run", file, "--yes"), lambda line: line.get("step") == "TakeSnapshot-1")
@@ -36,7 +37,7 @@ def test_a_resumed_removal_waits_for_the_quorum_without_etcds_own_guard(fresh_la
 
 
 def test_members_that_were_compacted_by_hand_can_be_compared(fresh_lab, tmp_path: Path) -> None:
-    responder = Responder(fresh_lab(), tmp_path)
+    responder = LabDriver(fresh_lab(), tmp_path)
     raise_alarm("NOSPACE", responder, "m1")
     for lease in responder.etcdctl("m1", "lease", "list").splitlines()[1:]:  # their end would move the revision on
         responder.etcdctl("m1", "lease", "revoke", lease)
@@ -48,7 +49,7 @@ def test_members_that_were_compacted_by_hand_can_be_compared(fresh_lab, tmp_path
 
 
 def test_deleted_objects_make_room_and_the_snapshot_outlasts_an_empty_cluster(fresh_lab, tmp_path: Path) -> None:
-    responder = Responder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     for n in range(50):
         responder.put(f"ballast/{n}", "x" * 120_000)
     restart_with(responder, "m1", "--quota-backend-bytes=4000000")

@@ -7,22 +7,22 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.conftest import eventually
 from tests.lab.faults.triage.damage import do
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import MANIFESTS, finish, furnished, members, on
+from tests.support.driver.lab import LabDriver
 from tests.support.kubeadm_host import pod
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 
 
 @pytest.fixture
-def responder(fresh_lab, tmp_path: Path) -> Responder:
-    return furnished(Responder(enlarged(fresh_lab()), tmp_path))
+def responder(fresh_lab, tmp_path: Path) -> LabDriver:
+    return furnished(LabDriver(enlarged(fresh_lab()), tmp_path))
 
 
-def test_a_host_that_was_reset_gets_its_files_and_the_edits_of_the_serving_member(responder: Responder) -> None:
+def test_a_host_that_was_reset_gets_its_files_and_the_edits_of_the_serving_member(responder: LabDriver) -> None:
     flag, policy = "--audit-policy-file", "/etc/kubernetes/pki/audit.yaml"
     add_flag = f"sed -i 's|^\\( *- \\)--secure-port=.*|&\\n\\1{flag}={policy}|' {MANIFESTS}/kube-apiserver.yaml"
     on(responder, "m1", f"echo 'kind: Policy' > {policy}; {add_flag}")
@@ -53,7 +53,7 @@ def test_a_host_that_was_reset_gets_its_files_and_the_edits_of_the_serving_membe
     finish(responder)
 
 
-def test_the_result_of_a_restore_on_the_survivor_names_the_plan_that_grows_the_cluster(responder: Responder) -> None:
+def test_the_result_of_a_restore_on_the_survivor_names_the_plan_that_grows_the_cluster(responder: LabDriver) -> None:
     do(responder, "reset m1", "crash m3")
     responder.follow(responder.triage()["ways"]["survivor"])
     assert set(members(responder, "m2")) == {"m2"}
@@ -67,7 +67,7 @@ def test_the_result_of_a_restore_on_the_survivor_names_the_plan_that_grows_the_c
     finish(responder)
 
 
-def test_a_renewal_leaves_an_empty_cluster_stopped_and_the_restore_follows(responder: Responder) -> None:
+def test_a_renewal_leaves_an_empty_cluster_stopped_and_the_restore_follows(responder: LabDriver) -> None:
     do(responder, "stop m1 m2", "wipe m1 m2", "start_empty m1", "stop m1", "expire_etcd m1 m2 m3", "kill m3")
     found = responder.triage("-o", "plans")
     assert found["recommended"] == "renew-certificates"

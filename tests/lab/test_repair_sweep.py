@@ -13,10 +13,11 @@ import pytest
 
 from runbook.lab.layout import NETWORK_IPV6
 from tests.lab.addresses import move
-from tests.lab.faults.triage.damage import do, takes_writes
-from tests.lab.faults.triage.kit import Responder
+from tests.lab.faults.triage.damage import do
 from tests.lab.moments import RESUMED, ROLLED_BACK, SEEDED, Moment, Moments
 from tests.lab.repairkit import LEFT, furnished, members, on, plan, restore_alone, writing
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import takes_writes
 from tests.support.repair_kills import killed_at_a_new_moment
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
@@ -24,12 +25,12 @@ FILES = "cd /etc/kubernetes; find . -type f ! -name 'etcd.yaml' -exec cksum {} +
 OLD, NEW = f"{NETWORK_IPV6}12", f"{NETWORK_IPV6}22"
 
 
-def removed(responder: Responder) -> None:
+def removed(responder: LabDriver) -> None:
     responder.runbook("run", plan(responder, {"remove": "m3"}), "--yes")
     responder.runbook("finish", "--yes")
 
 
-def edited(responder: Responder) -> None:
+def edited(responder: LabDriver) -> None:
     """The former manifests of etcd and the scheduler differ from those in place, which work."""
     on(responder, "m3", "rm -rf /root/before; cp -a /etc/kubernetes/manifests /root/before")
     on(responder, "m3", "cd /root/before; sed -i 's/cpu: 1/cpu: 2/' etcd.yaml kube-scheduler.yaml")
@@ -40,7 +41,7 @@ class Case:
     """``mends`` makes the cluster whole again from wherever a rollback has left it."""
 
     entry: dict[str, object]
-    breaks: Callable[[Responder], object] = id
+    breaks: Callable[[LabDriver], object] = id
     mends: str = "replace"
     first: tuple[dict[str, str], ...] = ()
     ipv6: bool = False
@@ -69,13 +70,13 @@ CASES = {
 
 
 @pytest.fixture
-def responder(fresh_lab, tmp_path: Path, name: str) -> Responder:
-    found = furnished(Responder(fresh_lab(ipv6=CASES[name].ipv6), tmp_path))
+def responder(fresh_lab, tmp_path: Path, name: str) -> LabDriver:
+    found = furnished(LabDriver(fresh_lab(ipv6=CASES[name].ipv6), tmp_path))
     found.stops_between_commands = True
     return found
 
 
-def with_the_old_address(responder: Responder, found: Moment, first):
+def with_the_old_address(responder: LabDriver, found: Moment, first):
     """Return the rollback of a move. If m3 serves, the first one is refused, until it has its old address."""
     if len(found) < 2 or found[0] != "StartMoved-1":  # within that step, etcd may or may not serve yet
         serves = any((line.get("step"), line.get("to")) == ("StartMoved-1", "DONE") for line in responder.lines())
@@ -91,14 +92,14 @@ def with_the_old_address(responder: Responder, found: Moment, first):
     return second
 
 
-def assert_clean(responder: Responder) -> None:
+def assert_clean(responder: LabDriver) -> None:
     responder.runbook("finish", "--yes")
     assert [on(responder, host, LEFT) for host in ("m1", "m2")] == ["", ""]
 
 
 @pytest.mark.parametrize("part", RESUMED)
 @pytest.mark.parametrize("name", CASES)
-def test_resumed_after_each_command(responder: Responder, name: str, part: str) -> None:
+def test_resumed_after_each_command(responder: LabDriver, name: str, part: str) -> None:
     case, seen = CASES[name], Moments(part)
     with writing(responder, "m1") as writes:
         case.breaks(responder)
@@ -122,7 +123,7 @@ def test_resumed_after_each_command(responder: Responder, name: str, part: str) 
 @pytest.mark.sweep
 @pytest.mark.parametrize("part", ROLLED_BACK)
 @pytest.mark.parametrize("name", CASES)
-def test_rolled_back_after_each_command(responder: Responder, name: str, part: int | str) -> None:
+def test_rolled_back_after_each_command(responder: LabDriver, name: str, part: int | str) -> None:
     """Without ``--give-up``, members and files are as before. With it, the next repair makes the cluster whole."""
     case, seen, whole = CASES[name], Moments(part), True
     with writing(responder, "m1") as writes:

@@ -14,7 +14,8 @@ from runbook.guidance import explanation
 from runbook.guidance.preconditions import NoWork
 from runbook.lab import Lab
 from runbook.runs.journal import Line
-from tests.lab.kit import BUMP, LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.journal_commands import begins, ends
 
 pytestmark = pytest.mark.lab
@@ -22,7 +23,7 @@ pytestmark = pytest.mark.lab
 
 @pytest.mark.every_series
 @pytest.mark.in_ci(first=True)
-def test_a_whole_run_and_its_finish(responder: LabResponder) -> None:
+def test_a_whole_run_and_its_finish(responder: LabDriver) -> None:
     before = responder.tree()
     responder.write_plan()
     revision = responder.take_snapshot()
@@ -58,7 +59,7 @@ POINTS = {"restoring aside": begins("RestoreAside", "m2"), "stopping etcd": begi
 
 
 @pytest.mark.every_series
-def test_rollback_after_the_end_needs_consent(responder: LabResponder) -> None:
+def test_rollback_after_the_end_needs_consent(responder: LabDriver) -> None:
     responder.write_plan()
     responder.take_snapshot()
     least = responder.revision("m1")
@@ -76,7 +77,7 @@ def test_rollback_after_the_end_needs_consent(responder: LabResponder) -> None:
 
 
 @pytest.mark.in_ci(first=True)
-def test_killed_while_rolling_back(responder: LabResponder) -> None:
+def test_killed_while_rolling_back(responder: LabDriver) -> None:
     responder.write_plan()
     responder.take_snapshot()
     least = responder.revision("m1")
@@ -91,9 +92,7 @@ def test_killed_while_rolling_back(responder: LabResponder) -> None:
 @pytest.mark.parametrize(
     ("number", "point"), [(signal.SIGINT, "stopping etcd"), (signal.SIGTERM, "restoring aside")], ids=str
 )
-def test_an_interrupted_run_halts_and_can_be_resumed(
-    responder: LabResponder, number: signal.Signals, point: str
-) -> None:
+def test_an_interrupted_run_halts_and_can_be_resumed(responder: LabDriver, number: signal.Signals, point: str) -> None:
     responder.write_plan()
     revision = responder.take_snapshot()
     process = responder.popen("run", responder.plan, "--yes")
@@ -109,7 +108,7 @@ def test_an_interrupted_run_halts_and_can_be_resumed(
     responder.runbook("finish", "--yes")
 
 
-def test_a_run_is_not_rolled_back_under_a_later_one(responder: LabResponder) -> None:
+def test_a_run_is_not_rolled_back_under_a_later_one(responder: LabDriver) -> None:
     responder.write_plan()
     responder.take_snapshot()
     responder.runbook("run", responder.plan, "--yes")
@@ -125,7 +124,7 @@ def test_a_run_is_not_rolled_back_under_a_later_one(responder: LabResponder) -> 
     responder.runbook("finish", first, "--yes", "--accept")
 
 
-def test_a_host_that_restarts_in_the_outage(responder: LabResponder) -> None:
+def test_a_host_that_restarts_in_the_outage(responder: LabDriver) -> None:
     responder.write_plan()
     revision = responder.take_snapshot()
     responder.kill_at(("run", responder.plan, "--yes"), reaches("SwapData", "DONE"))
@@ -139,7 +138,7 @@ def test_a_host_that_restarts_in_the_outage(responder: LabResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_a_restore_works_for_a_user_with_sudo(responder: LabResponder) -> None:
+def test_a_restore_works_for_a_user_with_sudo(responder: LabDriver) -> None:
     ssh = {"user": "ops", "identityFile": str(responder.lab.identity), "knownHostsFile": str(responder.lab.known_hosts)}
     responder.write_plan(ssh=ssh)
     revision = responder.take_snapshot()
@@ -149,7 +148,7 @@ def test_a_restore_works_for_a_user_with_sudo(responder: LabResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_the_snapshot_may_lie_on_a_host(responder: LabResponder) -> None:
+def test_the_snapshot_may_lie_on_a_host(responder: LabDriver) -> None:
     revision = responder.take_snapshot()
     responder.lab.exec_bytes(
         "m2", ["sh", "-c", "mkdir -p /opt/backup; cat > /opt/backup/etcd.db"], input=responder.snapshot.read_bytes()
@@ -161,7 +160,7 @@ def test_the_snapshot_may_lie_on_a_host(responder: LabResponder) -> None:
     assert responder.lab.exec("m2", ["test", "-e", "/opt/backup/etcd.db"]).returncode == 0
 
 
-def test_a_finish_that_ends_half_way_is_no_way_back(responder: LabResponder) -> None:
+def test_a_finish_that_ends_half_way_is_no_way_back(responder: LabDriver) -> None:
     responder.write_plan()
     revision = responder.take_snapshot()
     responder.runbook("run", responder.plan, "--yes")
@@ -174,7 +173,7 @@ def test_a_finish_that_ends_half_way_is_no_way_back(responder: LabResponder) -> 
     responder.assert_restored(revision + BUMP)
 
 
-def test_a_finish_without_an_answer_of_every_host_removes_nothing(responder: LabResponder) -> None:
+def test_a_finish_without_an_answer_of_every_host_removes_nothing(responder: LabDriver) -> None:
     responder.write_plan()
     responder.take_snapshot()
     responder.runbook("run", responder.plan, "--yes")
@@ -189,7 +188,7 @@ def test_a_finish_without_an_answer_of_every_host_removes_nothing(responder: Lab
     responder.runbook("finish", "--yes")
 
 
-def test_json_is_one_line_an_event(responder: LabResponder) -> None:
+def test_json_is_one_line_an_event(responder: LabDriver) -> None:
     responder.write_plan()
     responder.take_snapshot()
     done = responder.runbook("run", responder.plan, "--yes", "--output", "json")
@@ -200,7 +199,7 @@ def test_json_is_one_line_an_event(responder: LabResponder) -> None:
 
 
 def test_one_node_is_the_same_procedure(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     responder.write_plan()
     revision = responder.take_snapshot()
     responder.kill_at(("run", responder.plan, "--yes"), begins("StartEtcd"))
@@ -212,7 +211,7 @@ def test_one_node_is_the_same_procedure(fresh_lab: Callable[..., Lab], tmp_path:
 
 def test_a_lost_worker_leaves_a_doubt(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     """The control plane is restored and checked all the same; the run is unverified, not halted."""
-    responder = LabResponder(fresh_lab(nodes=1, workers=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1, workers=1), tmp_path)
     worker = next(h for h in responder.lab.hosts if h.worker)
     responder.write_plan(workers=[worker.ip])
     revision = responder.take_snapshot()
@@ -229,7 +228,7 @@ def test_a_lost_worker_leaves_a_doubt(fresh_lab: Callable[..., Lab], tmp_path: P
 
 @pytest.mark.parametrize("planned", [True, False])
 def test_a_worker_that_was_gone_is_work_by_hand(fresh_lab: Callable[..., Lab], tmp_path: Path, planned: bool) -> None:
-    responder = LabResponder(fresh_lab(nodes=1, workers=2), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1, workers=2), tmp_path)
     alive, dead = (h for h in responder.lab.hosts if h.worker)
     responder.write_plan(workers=[alive.ip, dead.ip] if planned else [alive.ip])
     for number in range(0 if planned else 19):  # never Ready, and more than one page
@@ -243,7 +242,7 @@ def test_a_worker_that_was_gone_is_work_by_hand(fresh_lab: Callable[..., Lab], t
 
 
 def test_restore_and_rollback_work_with_a_separate_wal_directory(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = LabResponder(fresh_lab(nodes=3, workers=1, wal_dir="/var/lib/etcd-wal/wal"), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=3, workers=1, wal_dir="/var/lib/etcd-wal/wal"), tmp_path)
     worker = next(h for h in responder.lab.hosts if h.worker)
     responder.write_plan(paths={"walDir": "/var/lib/etcd-wal/wal"}, workers=[worker.ip])
     revision = responder.take_snapshot()

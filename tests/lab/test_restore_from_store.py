@@ -19,40 +19,42 @@ from runbook.runs.journal import Line
 from runbook.stores.files import LocalStore
 from runbook.stores.sealing import SealedStream
 from runbook.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name
-from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, LabResponder, mentions
+from tests.lab.kit import mentions
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.journal_commands import begins, ends
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 
 
-class Keeper(LabResponder):
+class Keeper(LabDriver):
     """A responder whose snapshots are kept in a directory, encrypted; the identity lies elsewhere."""
 
     def __init__(self, lab: Lab, home: Path) -> None:
         super().__init__(lab, home)
         for name in ("store", "tmp"):
             (home / name).mkdir()
-        self.store = LocalStore(home / "store")
-        self.identity = pyrage.x25519.Identity.generate()
+        self.snapshots = LocalStore(home / "store")
+        self.age_key = pyrage.x25519.Identity.generate()
         self.keys = home / "keys.txt"
-        self.keys.write_text(f"{self.identity}\n")
+        self.keys.write_text(f"{self.age_key}\n")
 
     def write_plan(self, **changes: Any) -> Path:
-        source = {"from": f"{self.store.url}?latest=verified", "identityFile": str(self.keys)}
+        source = {"from": f"{self.snapshots.url}?latest=verified", "identityFile": str(self.keys)}
         return super().write_plan(**{"snapshot": source, **changes})
 
     def keep(self, *, hours: float = 1) -> str:
         """Seal the snapshot that was taken last, as one that is so many hours old; its name in the store."""
         at = datetime.now(UTC) - timedelta(hours=hours)
         name = new_name("lab", at, compressed=True, encrypted=True)
-        recipients = (str(self.identity.to_public()),)
+        recipients = (str(self.age_key.to_public()),)
         sealed = SealedStream(pieces(self.snapshot), recipients)
-        self.store.write(name, sealed)
+        self.snapshots.write(name, sealed)
         stored = StoredFile(sealed.stored.size, sealed.stored.sha256, "zstd", recipients)
         when, now = at.isoformat(), datetime.now(UTC).isoformat()
         told = Sidecar(name, "lab", when, sealed.plain.sha256, sealed.plain.size, stored, 1, verified=now)
-        self.store.write(name + SUFFIX, [told.to_json().encode()])
+        self.snapshots.write(name + SUFFIX, [told.to_json().encode()])
         self.snapshot.unlink()
         return name
 
@@ -60,7 +62,7 @@ class Keeper(LabResponder):
         """No plain copy on this machine, and what opens one is written nowhere."""
         assert list((self.home / "tmp").iterdir()) == []
         for path in (self.home / "state").rglob("*"):
-            assert not path.is_file() or str(self.identity).encode() not in path.read_bytes()
+            assert not path.is_file() or str(self.age_key).encode() not in path.read_bytes()
 
 
 def pieces(path: Path) -> Iterator[bytes]:
@@ -102,12 +104,12 @@ def test_the_latest_snapshot_of_a_store_is_restored_and_finished(responder: Keep
     digest = responder.runbook("preview", responder.plan).stdout.splitlines()[-1]
     checked = responder.runbook("preview", "--check", responder.plan)
     assert checked.stdout.splitlines()[-1] != digest, "only this one covers the content"
-    assert f"{responder.store.url}/{name}" in checked.stdout
+    assert f"{responder.snapshots.url}/{name}" in checked.stdout
     responder.runbook("run", responder.plan, "--approve", digest.removeprefix("digest: "), code=2)
     done = responder.runbook("run", responder.plan, "--yes")
-    assert f"{responder.store.url}?latest=verified selects {name}" in done.stderr
+    assert f"{responder.snapshots.url}?latest=verified selects {name}" in done.stderr
     responder.assert_restored(revision + BUMP)
-    assert responder.status()["snapshot"] == f"{responder.store.url}/{name}"
+    assert responder.status()["snapshot"] == f"{responder.snapshots.url}/{name}"
     said = done.stdout + done.stderr + "".join(map(str, responder.lines())) + checked.stderr
     assert not any(f"/proc/{n}" in said for n in range(1, 10))
     responder.assert_nothing_left()
@@ -225,9 +227,9 @@ def test_what_is_wrong_in_the_store_is_refused_before_a_run(responder: Keeper) -
     path.write_bytes(data)
     refused = responder.runbook("run", responder.plan, "--yes", "--output", "json", code=3)
     assert json.loads(refused.stdout.splitlines()[-1])["exit_code"] == 3
-    assert f"{responder.store.url}/{name}: " in refused.stderr
+    assert f"{responder.snapshots.url}/{name}: " in refused.stderr
     told = responder.runbook("preview", "--check", responder.plan, code=3).stderr
-    assert mentions(told, "✗", f"{responder.store.url}/{name}: ")
+    assert mentions(told, "✗", f"{responder.snapshots.url}/{name}: ")
     assert responder.lines() == []
     responder.assert_nothing_left()
     assert responder.tree() == before

@@ -8,9 +8,8 @@ import pytest
 import yaml
 
 from tests.lab.faults.triage.damage import do
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import LEFT, MANIFESTS, furnished, on, plan
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
 
 pytestmark = pytest.mark.lab
 WAY = "revert-manifests"
@@ -21,11 +20,11 @@ WRONG_FLAG = "s/--snapshot-count/--snapshot-cuont/"
 
 
 @pytest.fixture
-def responder(fresh_lab, tmp_path: Path) -> Responder:
-    return furnished(Responder(fresh_lab(nodes=1), tmp_path))
+def responder(fresh_lab, tmp_path: Path) -> LabDriver:
+    return furnished(LabDriver(fresh_lab(nodes=1), tmp_path))
 
 
-def edit(responder: Responder, name: str, change: str, host: str = "m1") -> None:
+def edit(responder: LabDriver, name: str, change: str, host: str = "m1") -> None:
     """As after a reboot, the old pod is gone."""
     end = f"crictl pods -q --label component={name} | xargs -r crictl stopp"
     on(
@@ -35,12 +34,12 @@ def edit(responder: Responder, name: str, change: str, host: str = "m1") -> None
     )
 
 
-def until_it_fails(responder: Responder, host: str = "m1") -> None:
+def until_it_fails(responder: LabDriver, host: str = "m1") -> None:
     logs = "crictl ps -a -q --name etcd | xargs -rn 1 crictl logs 2>&1"
     on(responder, host, f"until {logs} | grep -q 'not defined'; do sleep 0.3; done")
 
 
-def recommended(responder: Responder, *more: str) -> tuple[str, list[dict]]:
+def recommended(responder: LabDriver, *more: str) -> tuple[str, list[dict]]:
     found = responder.triage(*more)
     assert found["recommended"] == WAY, found["ways"][WAY]
     file = found["ways"][WAY]["plan"]
@@ -48,7 +47,7 @@ def recommended(responder: Responder, *more: str) -> tuple[str, list[dict]]:
     return file, yaml.safe_load(Path(file).read_text())["spec"]["repair"]
 
 
-def test_the_only_etcd_yaml_comes_back_from_a_copy_and_a_rollback_undoes_that(responder: Responder) -> None:
+def test_the_only_etcd_yaml_comes_back_from_a_copy_and_a_rollback_undoes_that(responder: LabDriver) -> None:
     sound = on(responder, "m1", f"cp {MANIFESTS}/etcd.yaml /root/etcd.yaml.bak; {SUMS}")
     edit(responder, "etcd", TYPO)
     broken = on(responder, "m1", SUMS)
@@ -70,7 +69,7 @@ def test_the_only_etcd_yaml_comes_back_from_a_copy_and_a_rollback_undoes_that(re
     assert (on(responder, "m1", SUMS), on(responder, "m1", LEFT)) == (broken, "")
 
 
-def test_an_upgrade_that_was_tried_twice_goes_back_to_both_backups(responder: Responder) -> None:
+def test_an_upgrade_that_was_tried_twice_goes_back_to_both_backups(responder: LabDriver) -> None:
     sound = on(responder, "m1", f"mkdir -p {BACKUP}1 {BACKUP}2; cp {MANIFESTS}/kube-apiserver.yaml {BACKUP}1; {SUMS}")
     edit(responder, "kube-apiserver", UPGRADE)
     responder.lab.wait_healthy(120)
@@ -86,8 +85,8 @@ def test_an_upgrade_that_was_tried_twice_goes_back_to_both_backups(responder: Re
     assert (on(responder, "m1", SUMS), on(responder, "m1", "crictl ps -q --name etcd")) == (sound, etcd)
 
 
-def test_a_bundle_and_a_run_have_manifests_too(responder: Responder, monkeypatch: pytest.MonkeyPatch) -> None:
-    keeper, sound = BackupResponder(responder.lab, responder.home), on(responder, "m1", SUMS)
+def test_a_bundle_and_a_run_have_manifests_too(responder: LabDriver, monkeypatch: pytest.MonkeyPatch) -> None:
+    keeper, sound = LabDriver(responder.lab, responder.home), on(responder, "m1", SUMS)
     keeper.write_backup(bundle=True)
     keeper.store.mkdir()
     keeper.save()
@@ -107,7 +106,7 @@ def test_a_bundle_and_a_run_have_manifests_too(responder: Responder, monkeypatch
     responder.assert_whole()
 
 
-def test_only_a_person_chooses_another_data_directory(responder: Responder) -> None:
+def test_only_a_person_chooses_another_data_directory(responder: LabDriver) -> None:
     on(responder, "m1", f"cp -a {MANIFESTS} /root/before")
     edit(responder, "etcd", "s|  path: /var/lib/etcd$|&-new|")
     on(responder, "m1", "until [ -d /var/lib/etcd-new/member/wal ]; do sleep 0.3; done")
@@ -123,7 +122,7 @@ def test_only_a_person_chooses_another_data_directory(responder: Responder) -> N
 
 def test_the_members_of_three_keep_their_data(fresh_lab, tmp_path: Path) -> None:
     """The same edit has gone wrong on two hosts, so there is no quorum."""
-    responder = furnished(Responder(fresh_lab(), tmp_path))
+    responder = furnished(LabDriver(fresh_lab(), tmp_path))
     for host, change in (("m2", TYPO), ("m3", WRONG_FLAG)):
         on(responder, host, f"cp -a {MANIFESTS} /etc/kubernetes/manifests.old")
         edit(responder, "etcd", change, host)

@@ -14,10 +14,10 @@ import pytest
 from runbook.lab import Lab
 from tests.cluster.real.api import unique
 from tests.lab.conftest import NAME
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.real_api import BUILT, kubectl, real_api
 from tests.lab.repairkit import on
 from tests.support.bad_sync import GOOD_PASSWORD, Team
+from tests.support.driver.lab import LabDriver
 from tests.support.ledger import Ledger
 
 pytestmark = [
@@ -34,8 +34,8 @@ def cluster() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def responder(cluster: Lab, tmp_path: Path) -> Iterator[Responder]:
-    responder = Responder(cluster, tmp_path)
+def responder(cluster: Lab, tmp_path: Path) -> Iterator[LabDriver]:
+    responder = LabDriver(cluster, tmp_path)
     yield responder
     responder.runbook("rollback", "--give-up", "--yes", code=None)  # a lock would outlast the state directory
 
@@ -45,25 +45,25 @@ def team(cluster: Lab) -> Team:
     return Team(partial(kubectl, cluster), unique("team")).open()
 
 
-def run(responder: Responder, *words: str | Path, code: int = 0) -> str:
+def run(responder: LabDriver, *words: str | Path, code: int = 0) -> str:
     done = responder.runbook(*words, code=code)
     print("$ runbook", *words, "\n", done.stderr, done.stdout)
     return done.stderr + done.stdout
 
 
-def revert(responder: Responder, *words: str | Path, code: int = 0) -> str:
+def revert(responder: LabDriver, *words: str | Path, code: int = 0) -> str:
     return run(responder, "revert", *words, *responder.logins(), code=code)
 
 
-def read_revision(responder: Responder) -> str:
+def read_revision(responder: LabDriver) -> str:
     return str(responder.revision("m1"))
 
 
-def list_not_back(responder: Responder) -> list[str]:
+def list_not_back(responder: LabDriver) -> list[str]:
     return [name for line in responder.lines() for name in line.get("data", {}).get("not_back", ())]
 
 
-def test_a_bad_sync_is_reverted_and_later_work_is_kept(responder: Responder, team: Team) -> None:
+def test_a_bad_sync_is_reverted_and_later_work_is_kept(responder: LabDriver, team: Team) -> None:
     ledger = Ledger(team.kubectl, unique("ledger")).open()
     good, good_ledger, before = team.read_state(), ledger.state(), read_revision(responder)
     team.sync("bad", with_extras=True)
@@ -104,7 +104,7 @@ def test_a_bad_sync_is_reverted_and_later_work_is_kept(responder: Responder, tea
     assert not list((responder.home / "state/deleted").glob("*.sealed"))
 
 
-def test_a_rollback_does_not_delete_a_created_object_that_somebody_has_edited(responder: Responder, team: Team) -> None:
+def test_a_rollback_does_not_delete_a_created_object_that_somebody_has_edited(responder: LabDriver, team: Team) -> None:
     before = read_revision(responder)
     team("delete", "configmap", EDITED, "object-11")
     revert(responder, "-n", team.name, "--to", before, "--yes")
@@ -117,7 +117,7 @@ def test_a_rollback_does_not_delete_a_created_object_that_somebody_has_edited(re
     assert not team.get("configmap/object-11")
 
 
-def test_apply_still_manages_the_objects_after_a_revert(responder: Responder, team: Team) -> None:
+def test_apply_still_manages_the_objects_after_a_revert(responder: LabDriver, team: Team) -> None:
     team.sync("good", with_extras=True)
     before = read_revision(responder)
     team.sync("bad")
@@ -127,7 +127,7 @@ def test_apply_still_manages_the_objects_after_a_revert(responder: Responder, te
     assert labels == [{"team": "yes", "version": "next"}] * team.count
 
 
-def test_a_change_after_the_question_is_kept_and_a_new_status_is_no_change(responder: Responder, team: Team) -> None:
+def test_a_change_after_the_question_is_kept_and_a_new_status_is_no_change(responder: LabDriver, team: Team) -> None:
     good, before = team.read_state(), read_revision(responder)
     team.sync("bad")
 
@@ -145,7 +145,7 @@ def test_a_change_after_the_question_is_kept_and_a_new_status_is_no_change(respo
     assert list_not_back(responder) == [f"configmap/{team.name}/{EDITED}"]
 
 
-def test_an_immutable_object_blocks_and_partial_works_after_a_compaction(responder: Responder, team: Team) -> None:
+def test_an_immutable_object_blocks_and_partial_works_after_a_compaction(responder: LabDriver, team: Team) -> None:
     team.create_immutable("old")
     good, before = team.read_state(), read_revision(responder)
     team.create_immutable("new")

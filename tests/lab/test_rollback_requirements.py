@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from tests.lab.faults.triage.damage import do
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.repairkit import on
+from tests.support.driver.lab import LabDriver
 
 pytestmark = pytest.mark.lab
 WORKSPACE, MEMBER = "/var/lib/etcd-runbook", "/var/lib/etcd/member"
 
 
-def warnings(responder: Responder) -> list[dict]:
+def warnings(responder: LabDriver) -> list[dict]:
     found = json.loads(responder.runbook("preview", "--check", responder.plan, "--output=json", code=None).stdout)[
         "findings"
     ]
@@ -23,7 +23,7 @@ def warnings(responder: Responder) -> list[dict]:
 
 
 def test_a_noexec_workspace_and_damaged_old_data_get_warnings_about_the_rollback(fresh_lab, tmp_path: Path) -> None:
-    responder = Responder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     responder.take_snapshot()
     responder.write_plan()
     on(responder, "m1", f"d={WORKSPACE}; mkdir -p -m 700 $d && mount --bind $d $d && mount -o remount,bind,noexec $d")

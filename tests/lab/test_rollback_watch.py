@@ -20,8 +20,9 @@ import pytest
 from runbook.lab import Lab
 from runbook.lab.layout import Host
 from tests.lab import watchkit as w
-from tests.lab.conftest import NAME, eventually
-from tests.lab.kit import LabResponder
+from tests.lab.conftest import NAME
+from tests.support.driver.lab import LabDriver
+from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 HOSTS = ("m1", "m2", "m3", "w1")
@@ -53,7 +54,7 @@ main()
 class Back:
     """A lab whose restore was rolled back: and the clients that watched the restored cluster."""
 
-    responder: LabResponder
+    responder: LabDriver
     watches: list[w.Watcher] = field(default_factory=list)
     shown: int = 0
 
@@ -118,7 +119,7 @@ def one_api_server(back: Back) -> None:
         lab.exec(host, ["systemctl", "start", "ssh"], check=True)
 
 
-def stopping_at(step: str, responder: LabResponder) -> subprocess.Popen[str]:
+def stopping_at(step: str, responder: LabDriver) -> subprocess.Popen[str]:
     """``runbook run``, which stops itself when the first action of the step is announced."""
     env = {**os.environ, "RUNBOOK_STATE_DIR": str(responder.home / "state"), "NO_COLOR": "1"}
     argv = [sys.executable, "-c", STOPS_ITSELF, step, "run", str(responder.plan), "--yes"]
@@ -126,7 +127,7 @@ def stopping_at(step: str, responder: LabResponder) -> subprocess.Popen[str]:
         return subprocess.Popen(argv, env=env, text=True, stdin=subprocess.DEVNULL, stdout=said, stderr=said)
 
 
-def is_stopped(process: subprocess.Popen[str], responder: LabResponder) -> bool:
+def is_stopped(process: subprocess.Popen[str], responder: LabDriver) -> bool:
     """Whether the process stands still; fails where it has ended."""
     assert process.poll() is None, (responder.home / "said").read_text()
     return Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()[0] == "T"
@@ -151,7 +152,7 @@ MOMENTS = {"complete": complete, "one API server": one_api_server}
 def back(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Back]:
     """Restored up to that moment, used, and rolled back."""
     lab = Lab.up(f"{NAME}-back", nodes=3, workers=1)
-    back = Back(LabResponder(lab, Path(tmp_path_factory.mktemp("back"))))
+    back = Back(LabDriver(lab, Path(tmp_path_factory.mktemp("back"))))
     try:
         back.prepare()
         back.responder.write_plan(workers=[lab.host("w1").ip])

@@ -11,12 +11,12 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
-from tests.lab.conftest import eventually
 from tests.lab.faults.kit import begins
-from tests.lab.kit import BUMP
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.lab_follower import await_shipped, running_follower
 from tests.support.lab_recovery import kill_etcd
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 
@@ -27,9 +27,9 @@ DESTROY_DISK = f"{DESTROY_LOG}; {DESTROY_DATABASE}"
 
 
 @pytest.fixture
-def responder(fresh_lab: Callable[..., Lab], tmp_path: Path) -> BackupResponder:
+def responder(fresh_lab: Callable[..., Lab], tmp_path: Path) -> LabDriver:
     """A cluster with one backup, and a plan that restores the latest one."""
-    responder = BackupResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     responder.store.mkdir()
     responder.write_backup(follow={"every": "1s"}, metrics=str(tmp_path))
     responder.put(ORDERS, "saved")
@@ -38,39 +38,39 @@ def responder(fresh_lab: Callable[..., Lab], tmp_path: Path) -> BackupResponder:
     return responder
 
 
-def write_team_plan(responder: BackupResponder) -> None:
+def write_team_plan(responder: LabDriver) -> None:
     source = {"from": f"file://{responder.store}?latest", "identityFile": str(responder.identity)}
     responder.write_plan(snapshot=source, restore={"startKubelet": True})
 
 
-def reinstall(responder: BackupResponder, fresh_lab: Callable[..., Lab]) -> None:
+def reinstall(responder: LabDriver, fresh_lab: Callable[..., Lab]) -> None:
     responder.lab.down()
     responder.lab = fresh_lab(nodes=1)
     write_team_plan(responder)
 
 
-def write_to_the_database(responder: BackupResponder, key: str, value: str) -> None:
+def write_to_the_database(responder: LabDriver, key: str, value: str) -> None:
     responder.put(key, value)
     responder.etcdctl("m1", "defrag")  # etcd commits its pending writes for this
 
 
-def collect_advice_of_refusal(responder: BackupResponder) -> list[str]:
+def collect_advice_of_refusal(responder: LabDriver) -> list[str]:
     refusal = responder.runbook("run", responder.plan, "--yes", "--output=json", code=3)
     return json.loads(refusal.stdout.splitlines()[-1])["next"]
 
 
-def type_command(responder: BackupResponder, command: str) -> None:
+def type_command(responder: LabDriver, command: str) -> None:
     responder.runbook(*shlex.split(command)[1:])
 
 
-def test_a_serving_cluster_is_restored_as_it_is_planned(responder: BackupResponder) -> None:
+def test_a_serving_cluster_is_restored_as_it_is_planned(responder: LabDriver) -> None:
     responder.put(ORDERS, "a mistake")
     responder.runbook("run", responder.plan, "--yes")
     assert responder.get("m1", ORDERS) == "saved"
     assert BUMP < responder.revision("m1") < 2 * BUMP
 
 
-def test_destroyed_disks_are_restored_twice_and_the_revision_always_rises(responder: BackupResponder) -> None:
+def test_destroyed_disks_are_restored_twice_and_the_revision_always_rises(responder: LabDriver) -> None:
     responder.put(ORDERS, "beyond rescue")
     kill_etcd(responder.lab, "m1", DESTROY_DISK)
     responder.runbook("run", responder.plan, "--yes")
@@ -88,7 +88,7 @@ def test_destroyed_disks_are_restored_twice_and_the_revision_always_rises(respon
 
 
 def test_a_fresh_installation_takes_an_old_snapshot_and_can_go_back(
-    responder: BackupResponder, fresh_lab: Callable[..., Lab]
+    responder: LabDriver, fresh_lab: Callable[..., Lab]
 ) -> None:
     reinstall(responder, fresh_lab)
     responder.etcdctl("m1", "del", "/registry/secrets/default/known")  # only the lab installs this
@@ -103,7 +103,7 @@ def test_a_fresh_installation_takes_an_old_snapshot_and_can_go_back(
 
 
 def test_a_cluster_in_use_takes_another_clusters_data_only_with_the_printed_option(
-    responder: BackupResponder, fresh_lab: Callable[..., Lab]
+    responder: LabDriver, fresh_lab: Callable[..., Lab]
 ) -> None:
     reinstall(responder, fresh_lab)
     responder.put(ORDERS, "production")
@@ -116,7 +116,7 @@ def test_a_cluster_in_use_takes_another_clusters_data_only_with_the_printed_opti
 @pytest.mark.parametrize(
     "damage", [pytest.param(DESTROY_LOG, id="only a database"), pytest.param(DESTROY_DATABASE, id="only a log")]
 )
-def test_the_first_printed_command_keeps_the_writes_of_a_newer_disk(responder: BackupResponder, damage: str) -> None:
+def test_the_first_printed_command_keeps_the_writes_of_a_newer_disk(responder: LabDriver, damage: str) -> None:
     write_to_the_database(responder, ORDERS, "paid")
     kill_etcd(responder.lab, "m1", damage)
     from_disk, *_ = collect_advice_of_refusal(responder)
@@ -125,7 +125,7 @@ def test_the_first_printed_command_keeps_the_writes_of_a_newer_disk(responder: B
 
 
 @pytest.mark.parametrize("with_log", [pytest.param(False, id="a snapshot"), pytest.param(True, id="a shipped log")])
-def test_the_second_printed_command_restores_the_same_backup(responder: BackupResponder, with_log: bool) -> None:
+def test_the_second_printed_command_restores_the_same_backup(responder: LabDriver, with_log: bool) -> None:
     if with_log:
         with running_follower(responder):
             await_shipped(responder, "m1")
@@ -139,7 +139,7 @@ def test_the_second_printed_command_restores_the_same_backup(responder: BackupRe
 
 
 def test_every_restore_that_triage_offers_beside_a_newer_disk_passes_its_checks(
-    responder: BackupResponder, monkeypatch: pytest.MonkeyPatch
+    responder: LabDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(responder.identity))
     write_to_the_database(responder, ORDERS, "paid")
@@ -150,7 +150,7 @@ def test_every_restore_that_triage_offers_beside_a_newer_disk_passes_its_checks(
         responder.runbook("preview", "--check", ways[name]["plan"])
 
 
-def test_a_cluster_that_dies_during_a_pause_is_still_restored(responder: BackupResponder) -> None:
+def test_a_cluster_that_dies_during_a_pause_is_still_restored(responder: LabDriver) -> None:
     responder.put(ORDERS, "a mistake")
     responder.runbook("run", responder.plan, "--yes", "--pause-at", "before-outage", code=4)
     kill_etcd(responder.lab, "m1")
@@ -161,7 +161,7 @@ def test_a_cluster_that_dies_during_a_pause_is_still_restored(responder: BackupR
 def test_a_host_that_serves_an_empty_cluster_does_not_hide_the_newer_disks_of_the_others(
     fresh_lab: Callable[..., Lab], tmp_path: Path
 ) -> None:
-    responder = BackupResponder(fresh_lab(nodes=3), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=3), tmp_path)
     responder.store.mkdir()
     responder.write_backup()
     responder.save()
@@ -176,7 +176,7 @@ def test_a_host_that_serves_an_empty_cluster_does_not_hide_the_newer_disks_of_th
     assert responder.get("m1", ORDERS) == "paid"
 
 
-def serves(responder: BackupResponder, host: str) -> bool:
+def serves(responder: LabDriver, host: str) -> bool:
     try:
         responder.get(host, ORDERS)
     except LabError:

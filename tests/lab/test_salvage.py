@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from runbook.planfile.load import load
-from tests.lab.kit import LabResponder, enlarged
+from tests.lab.kit import enlarged
+from tests.support.driver.lab import LabDriver
 from tests.support.lab_recovery import VALUE, kill_etcd, notes
 from tests.support.lost_pages import LOSE
 
@@ -39,7 +40,7 @@ def objects(responder):
 
 def test_lost_pages_cost_only_their_own_objects_however_often_the_run_is_killed(fresh_lab, tmp_path, monkeypatch):
     """A salvage has a restore's steps, so the crash sweep covers them. Its own are the snapshot and the list."""
-    responder = LabResponder(enlarged(fresh_lab(nodes=1)), tmp_path)
+    responder = LabDriver(enlarged(fresh_lab(nodes=1)), tmp_path)
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setenv("TMPDIR", str(scratch))
 
@@ -107,7 +108,7 @@ def test_lost_pages_cost_only_their_own_objects_however_often_the_run_is_killed(
 
 
 def test_a_whole_log_replaces_a_ruined_database(fresh_lab, tmp_path):
-    responder = LabResponder(enlarged(fresh_lab(nodes=1)), tmp_path)
+    responder = LabDriver(enlarged(fresh_lab(nodes=1)), tmp_path)
     before = objects(responder)
     kill_etcd(responder.lab, "m1", "sleep 1; head -c 65536 /dev/urandom > /var/lib/etcd/member/snap/db")
     responder.runbook("run", offered(responder), "--yes")

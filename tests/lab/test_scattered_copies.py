@@ -14,8 +14,8 @@ from runbook.base import age_keys
 from runbook.lab import Lab
 from runbook.triage.depth import SMALL_DISKS_BYTES
 from tests.lab.conftest import NAME
-from tests.lab.kit import LabResponder
 from tests.support import seeds
+from tests.support.driver.lab import LabDriver
 from tests.support.large_cluster import run_on_host, triage_words
 from tests.unit.scattered import pool as pools
 from tests.unit.scattered.generator import NAMED, scatter
@@ -61,7 +61,7 @@ def site(tmp_path_factory):
     lab, home = Lab.up(NAME, nodes=1), tmp_path_factory.mktemp("pool")
     try:
         objects = {
-            key: value for key, value in served(LabResponder(lab, home), "/registry/").items() if "leases/" not in key
+            key: value for key, value in served(LabDriver(lab, home), "/registry/").items() if "leases/" not in key
         }
         for number in range(10):
             objects[f"/registry/lab.runbook/ballast/{number}"] = base64.b85encode(
@@ -100,7 +100,7 @@ def scene(site, tmp_path, monkeypatch, story, number):
 @pytest.mark.parametrize("number", range(4))
 def test_no_loss_goes_unstated(site, scene, tmp_path, story):
     lab, _ = site
-    responder, given = LabResponder(lab, tmp_path), [f"--snapshot={tmp_path / scene.given}"] if scene.given else []
+    responder, given = LabDriver(lab, tmp_path), [f"--snapshot={tmp_path / scene.given}"] if scene.given else []
     report = json.loads(responder.runbook(*triage_words(lab, "-o", tmp_path / "ways", *given)).stdout)
     print(text := responder.runbook("triage", "--facts", report["facts"]).stdout)
     way = report["ways"][0]

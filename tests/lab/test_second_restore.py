@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 
 pytestmark = pytest.mark.lab
 DELETED = "/registry/configmaps/default/prices"
 
 
 def test_the_way_back_through_two_restores_and_the_record_on_the_host(fresh_lab, tmp_path: Path) -> None:
-    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     plan = responder.write_plan()
     responder.take_snapshot()
     responder.put(DELETED, "{}")

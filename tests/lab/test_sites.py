@@ -9,7 +9,7 @@ from runbook.cluster.cluster_api import ClusterApiCluster
 from tests.lab import systems
 from tests.lab.console import sh
 from tests.lab.faults.kit import begins
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 PAUSE, RESUME = (ClusterApiCluster("eu", "prod").pause_command(paused=paused) for paused in (True, False))
@@ -17,7 +17,7 @@ PAUSE, RESUME = (ClusterApiCluster("eu", "prod").pause_command(paused=paused) fo
 
 def test_a_restore_and_a_repair_work_on_an_audited_host_of_cluster_api(fresh_lab, tmp_path):
     lab = fresh_lab(nodes=1, layers=[systems.layer("gnu")])  # sudo-rs records nothing
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     lab.fill(objects=20)
     node = json.loads(responder.get("m1", "/registry/minions/m1"))
     names = {"cluster.x-k8s.io/cluster-name": "prod", "cluster.x-k8s.io/cluster-namespace": "eu"}

@@ -11,9 +11,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.lab.kit import LabResponder
 from tests.lab.real_api import kubectl
 from tests.support import production_data
+from tests.support.driver.lab import LabDriver
 from tests.support.large_cluster import content_hash, triage, triage_words, wipe_two
 from tests.support.slow_line import bytes_moved, slow_line
 
@@ -23,7 +23,7 @@ MB = int(os.environ.get("RUNBOOK_LINE_MB", "500"))
 
 @pytest.mark.timeout(3600)
 def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path):
-    responder = LabResponder(lab := fresh_lab(nodes=3), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=3), tmp_path)
     packed = production_data.gzipped(lab, production_data.fill(lab, MB))
     before, copies = content_hash(responder, "m3"), tmp_path / "state/copies"
     responder.etcdctl("m3", "put", "last", "acknowledged")
@@ -58,7 +58,7 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
     [("undelete", "ns/shop ns/blog"), ("undelete", "configmap/kubeadm-config"), ("point-in-time", "namespace/shop")],
 )
 def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, cure, name):
-    responder = LabResponder(lab := fresh_lab(nodes=3), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=3), tmp_path)
     packed = production_data.gzipped(lab, production_data.fill(lab, 40))
     before = content_hash(responder, "m1")
     kubectl(lab, "create", "namespace", "shop")
@@ -82,7 +82,7 @@ def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, c
 
 
 def test_a_point_in_time_resumes_after_a_compaction(fresh_lab, tmp_path):
-    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     responder.put("era", "the wanted one")
     plan = responder.write_plan(snapshot={"from": f"member://m1?until={responder.revision('m1')}"})
     responder.put("era", "lost")
@@ -96,7 +96,7 @@ def test_a_point_in_time_resumes_after_a_compaction(fresh_lab, tmp_path):
 
 @pytest.mark.parametrize("first", [("run", "--yes"), ("preview", "--check")], ids=lambda words: words[0])
 def test_a_point_in_time_outlasts_a_refusal(fresh_lab, tmp_path, first):
-    responder = LabResponder(lab := fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=1), tmp_path)
     responder.put("era", "the wanted one")
     kubectl(lab, "create", "namespace", "shop")
     kubectl(lab, "delete", "namespace", "shop")

@@ -16,24 +16,25 @@ import pytest
 from runbook.backup.metrics import read as read_metrics
 from runbook.etcd_files.format.content import read
 from runbook.lab import Lab
-from tests.lab.conftest import eventually, make_whole
+from tests.lab.conftest import make_whole
 from tests.lab.kit import mentions
-from tests.support.lab_backups import WORKSPACE, BackupResponder
-from tests.support.patience import scale_seconds
+from tests.support.driver.lab import LabDriver
+from tests.support.lab_backups import WORKSPACE, assert_nothing_left_on_hosts, list_left_on_hosts
+from tests.support.patience import eventually, scale_seconds
 
 pytestmark = pytest.mark.lab
 
 
 @pytest.fixture
-def responder(lab: Lab, tmp_path: Path) -> Iterator[BackupResponder]:
-    keeper = BackupResponder(lab, tmp_path)
+def responder(lab: Lab, tmp_path: Path) -> Iterator[LabDriver]:
+    keeper = LabDriver(lab, tmp_path)
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup()
     yield keeper
-    keeper.nothing_left()
+    assert_nothing_left_on_hosts(keeper.lab)
 
 
-def leader(responder: BackupResponder) -> str:
+def leader(responder: LabDriver) -> str:
     for host in responder.lab.nodes:
         status = json.loads(responder.etcdctl(host.name, "endpoint", "status", "-w", "json"))[0]["Status"]
         if status["leader"] == status["header"]["member_id"]:
@@ -41,7 +42,7 @@ def leader(responder: BackupResponder) -> str:
     raise AssertionError("no leader")
 
 
-def test_it_is_taken_proven_sealed_and_told_of(responder: BackupResponder) -> None:
+def test_it_is_taken_proven_sealed_and_told_of(responder: LabDriver) -> None:
     told = responder.saved()
     assert responder.stored() == [told["name"], told["name"] + ".json"]
     assert told["member"] != leader(responder)
@@ -72,7 +73,7 @@ def test_it_is_taken_proven_sealed_and_told_of(responder: BackupResponder) -> No
     assert told["kubernetes"].startswith("v1.")
 
 
-def test_the_list_says_what_is_there_the_newest_good_one_first(responder: BackupResponder) -> None:
+def test_the_list_says_what_is_there_the_newest_good_one_first(responder: LabDriver) -> None:
     first, second = responder.saved(), responder.saved()
     (responder.store / "foreign.txt").write_text("not ours")
     (responder.store / f"{first['name']}.json").unlink()
@@ -87,7 +88,7 @@ def test_the_list_says_what_is_there_the_newest_good_one_first(responder: Backup
     assert document["snapshots"][1]["why"] in " ".join(text.split())
 
 
-def test_old_snapshots_are_pruned_as_the_plan_says(responder: BackupResponder) -> None:
+def test_old_snapshots_are_pruned_as_the_plan_says(responder: LabDriver) -> None:
     responder.write_backup(keep={"last": 2, "daily": 0, "weekly": 0, "monthly": 0})
     (responder.store / "foreign-20200101t000000z-abcd.db").write_text("not ours")
     names = [responder.saved()["name"] for _ in range(3)]
@@ -104,7 +105,7 @@ def test_old_snapshots_are_pruned_as_the_plan_says(responder: BackupResponder) -
     assert [n for n in names if n in responder.stored()] == names[2:]
 
 
-def test_a_host_that_is_away_is_told_of_and_another_one_serves(responder: BackupResponder) -> None:
+def test_a_host_that_is_away_is_told_of_and_another_one_serves(responder: LabDriver) -> None:
     follower = next(h.name for h in responder.lab.nodes if h.name != leader(responder))
     responder.lab.unplug(follower)
     done = responder.save()
@@ -114,7 +115,7 @@ def test_a_host_that_is_away_is_told_of_and_another_one_serves(responder: Backup
     responder.lab.plug(follower)
 
 
-def test_a_save_fails_and_names_each_host_if_none_answers(responder: BackupResponder) -> None:
+def test_a_save_fails_and_names_each_host_if_none_answers(responder: LabDriver) -> None:
     for host in responder.lab.nodes:
         responder.lab.unplug(host.name)
     done = responder.save(code=3)
@@ -125,7 +126,7 @@ def test_a_save_fails_and_names_each_host_if_none_answers(responder: BackupRespo
     assert responder.stored() == []
 
 
-def test_without_a_quorum_the_data_is_stored_and_the_command_fails(responder: BackupResponder) -> None:
+def test_without_a_quorum_the_data_is_stored_and_the_command_fails(responder: LabDriver) -> None:
     for host in responder.lab.nodes[:2]:
         responder.lab.crash(host.name)
     done = responder.save(code=3)
@@ -135,7 +136,7 @@ def test_without_a_quorum_the_data_is_stored_and_the_command_fails(responder: Ba
     assert [snapshot["leaderless"] for snapshot in responder.listed()["snapshots"]] == [True]
 
 
-def test_an_expired_certificate_is_named_with_its_renewal(responder: BackupResponder) -> None:
+def test_an_expired_certificate_is_named_with_its_renewal(responder: LabDriver) -> None:
     crt = "/etc/kubernetes/pki/etcd/server.crt"
     old = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /dev/null -subj /CN=x"
     for host in responder.lab.nodes:
@@ -169,7 +170,7 @@ def _expire_by_library(lab: Lab, host: str, path: str) -> None:
     lab.exec(host, ["sh", "-c", 'printf %s "$1" > "$2"', "sh", pem, path], check=True)
 
 
-def test_a_restore_that_is_under_way_is_not_saved(responder: BackupResponder) -> None:
+def test_a_restore_that_is_under_way_is_not_saved(responder: LabDriver) -> None:
     lock = '{"run": "prod-20260101t000000z-abcd", "holder": "ops@desk", "since": "2026-01-01T00:00:00Z"}'
     text = f"printf '%s\\n' '{lock}' > /var/lib/etcd-runbook.lock"
     majority = ("m2", "m3")
@@ -183,12 +184,12 @@ def test_a_restore_that_is_under_way_is_not_saved(responder: BackupResponder) ->
     assert responder.stored() == []
 
 
-def progress(responder: BackupResponder, said: str) -> list[str]:
+def progress(responder: LabDriver, said: str) -> list[str]:
     """The lines before the error, but for warnings about the plan. The first comes before any member is asked."""
     return [line for line in said.partition("Error: ")[0].splitlines() if responder.backup.name not in line]
 
 
-def test_the_store_is_asked_before_any_host(responder: BackupResponder) -> None:
+def test_the_store_is_asked_before_any_host(responder: LabDriver) -> None:
     responder.store.rmdir()
     done = responder.save(code=3)
     assert f"-ld {responder.store}" in done.stderr
@@ -198,7 +199,7 @@ def test_the_store_is_asked_before_any_host(responder: BackupResponder) -> None:
 
 @pytest.mark.parametrize(("options", "says"), [("ro", "Read-only file system"), ("size=256k", "No space left")])
 def test_a_store_that_takes_nothing_is_found_out_before_any_host_has_work(
-    responder: BackupResponder, options: str, says: str
+    responder: LabDriver, options: str, says: str
 ) -> None:
     subprocess.run(["mount", "-t", "tmpfs", "-o", options, "none", str(responder.store)], check=True)
     try:
@@ -212,7 +213,7 @@ def test_a_store_that_takes_nothing_is_found_out_before_any_host_has_work(
 
 @pytest.mark.parametrize(("options", "says"), [("ro", "Read-only file system"), ("size=256k", "No space left")])
 def test_a_node_that_takes_nothing_is_found_out_before_any_host_has_work(
-    responder: BackupResponder, options: str, says: str
+    responder: LabDriver, options: str, says: str
 ) -> None:
     responder.write_backup(store={"url": "host://m3/var/lib/backups"})
     text = f"mkdir -p /var/lib/backups && mount -t tmpfs -o {options} none /var/lib/backups"
@@ -227,7 +228,7 @@ def test_a_node_that_takes_nothing_is_found_out_before_any_host_has_work(
     assert not progress(responder, done.stderr)
 
 
-def test_a_full_disk_on_the_host(responder: BackupResponder) -> None:
+def test_a_full_disk_on_the_host(responder: LabDriver) -> None:
     """A disk of 1 MiB in the workspace's place, on every host."""
     for host in responder.lab.nodes:
         text = f"mkdir -p {WORKSPACE} && mount -t tmpfs -o size=1m,mode=700 tmpfs {WORKSPACE}"
@@ -251,7 +252,7 @@ exec /usr/bin/env PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/
 
 
 @pytest.fixture
-def slow(responder: BackupResponder) -> BackupResponder:
+def slow(responder: LabDriver) -> LabDriver:
     """Hosts whose etcdctl takes four seconds more for a snapshot."""
     for host in responder.lab.nodes:
         text = 'printf %s "$1" > /var/lib/slow-etcdctl && chmod 755 /var/lib/slow-etcdctl'
@@ -260,12 +261,12 @@ def slow(responder: BackupResponder) -> BackupResponder:
     return responder
 
 
-def taking(responder: BackupResponder) -> bool:
-    return any(any(n.endswith(".taking") for n in names) for names in responder.left_on_hosts().values())
+def taking(responder: LabDriver) -> bool:
+    return any(any(n.endswith(".taking") for n in names) for names in list_left_on_hosts(responder.lab).values())
 
 
 @contextlib.contextmanager
-def held(slow: BackupResponder) -> Iterator[None]:
+def held(slow: LabDriver) -> Iterator[None]:
     """No snapshot is completed while the block lasts."""
     for host in slow.lab.nodes:
         slow.lab.exec(host.name, ["touch", "/var/lib/slow-etcdctl.held"], check=True)
@@ -276,7 +277,7 @@ def held(slow: BackupResponder) -> Iterator[None]:
             slow.lab.exec(host.name, ["rm", "-f", "/var/lib/slow-etcdctl.held"], check=True)
 
 
-def test_a_second_save_on_the_same_host_is_refused_while_the_first_runs(slow: BackupResponder) -> None:
+def test_a_second_save_on_the_same_host_is_refused_while_the_first_runs(slow: LabDriver) -> None:
     with held(slow):
         first = slow.popen("snapshot", "save", slow.backup)
         eventually("it is taken", lambda: taking(slow))
@@ -288,31 +289,31 @@ def test_a_second_save_on_the_same_host_is_refused_while_the_first_runs(slow: Ba
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM, signal.SIGINT])
-def test_a_killed_save_leaves_nothing_on_the_host(slow: BackupResponder, how: signal.Signals) -> None:
+def test_a_killed_save_leaves_nothing_on_the_host(slow: LabDriver, how: signal.Signals) -> None:
     with held(slow):
         process = slow.popen("snapshot", "save", slow.backup)
         eventually("it is taken", lambda: taking(slow))
         process.send_signal(how)
         process.communicate(timeout=30)
     assert process.returncode in (-how, 130)
-    eventually("it is gone from the hosts", lambda: not any(slow.left_on_hosts().values()), within=15)
+    eventually("it is gone from the hosts", lambda: not any(list_left_on_hosts(slow.lab).values()), within=15)
     assert [n for n in slow.stored() if not n.endswith(".part")] == []
 
 
-def test_the_next_save_removes_what_a_power_cut_left(responder: BackupResponder) -> None:
+def test_the_next_save_removes_what_a_power_cut_left(responder: LabDriver) -> None:
     for host in responder.lab.nodes:
         text = f"mkdir -p {WORKSPACE}/test-1.taking && echo secret > {WORKSPACE}/test-1.taking/snapshot.db"
         responder.lab.exec(host.name, ["sh", "-c", text], check=True)
     member = responder.saved()["member"]
-    assert responder.left_on_hosts()[member] == []
+    assert list_left_on_hosts(responder.lab)[member] == []
     for host in responder.lab.nodes:
         responder.lab.exec(host.name, ["sh", "-c", f"rm -rf {WORKSPACE}"], check=True)
 
 
-def test_the_host_dies_while_it_sends(slow: BackupResponder) -> None:
+def test_the_host_dies_while_it_sends(slow: LabDriver) -> None:
     process = slow.popen("snapshot", "save", slow.backup)
     eventually("it is taken", lambda: taking(slow))
-    member = next(n for n, names in slow.left_on_hosts().items() if names)
+    member = next(n for n, names in list_left_on_hosts(slow.lab).items() if names)
     slow.lab.crash(member)
     _, err = process.communicate(timeout=120)
     make_whole(slow.lab)
@@ -326,7 +327,7 @@ NOWHERE = {"etcdctl": "/nowhere/etcdctl", "etcdutl": "/nowhere/etcdutl"}
 
 
 @pytest.fixture
-def toolbox(responder: BackupResponder) -> Path:
+def toolbox(responder: LabDriver) -> Path:
     """A directory with both programs, of a responder whose hosts have none, as kubeadm leaves them."""
     home = responder.home / "tools"
     home.mkdir()
@@ -340,21 +341,21 @@ def toolbox(responder: BackupResponder) -> Path:
 
 @pytest.mark.parametrize("upload", ["", "tools"])
 def test_hosts_without_etcds_programs_use_the_images_or_uploads(
-    responder: BackupResponder, toolbox: Path, upload: str
+    responder: LabDriver, toolbox: Path, upload: str
 ) -> None:
     responder.write_backup(tools=NOWHERE | {"upload": upload})
     told = responder.saved()
     assert told["warnings"] == []
     assert told["kinds"]["nodes"] == len(responder.lab.nodes)
     assert told["revision"] > 0
-    responder.nothing_left()
+    assert_nothing_left_on_hosts(responder.lab)
 
 
-def test_a_save_fails_if_a_tool_to_upload_is_missing_or_does_not_run(responder: BackupResponder, toolbox: Path) -> None:
+def test_a_save_fails_if_a_tool_to_upload_is_missing_or_does_not_run(responder: LabDriver, toolbox: Path) -> None:
     (toolbox / "etcdutl").write_text("#!/bin/sh\necho not of this kind >&2\nexit 126\n")
     done = responder.save(code=3)
     assert "the uploaded etcdutl does not run on this host: not of this kind" in done.stderr
-    responder.nothing_left()
+    assert_nothing_left_on_hosts(responder.lab)
     (toolbox / "etcdutl").unlink()
     (toolbox / "etcdutl").symlink_to("gone")
     done = responder.save(code=3)
@@ -365,7 +366,7 @@ def test_a_save_fails_if_a_tool_to_upload_is_missing_or_does_not_run(responder: 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGINT])
 def test_a_save_that_is_killed_while_it_uploads_tools_leaves_nothing(
-    responder: BackupResponder, toolbox: Path, how: signal.Signals
+    responder: LabDriver, toolbox: Path, how: signal.Signals
 ) -> None:
     with (toolbox / "etcdctl").open("ab") as file:
         file.truncate(300 << 20)  # a program may have anything behind its end
@@ -376,11 +377,11 @@ def test_a_save_that_is_killed_while_it_uploads_tools_leaves_nothing(
         process.send_signal(how)
         process.communicate(timeout=scale_seconds(30))
     assert process.returncode in (-how, 130)
-    eventually("it is gone from the hosts", lambda: not any(responder.left_on_hosts().values()), within=15)
+    eventually("it is gone from the hosts", lambda: not any(list_left_on_hosts(responder.lab).values()), within=15)
     assert responder.stored() == []
 
 
-def test_a_failure_that_no_alert_hears_of_is_told_too(responder: BackupResponder) -> None:
+def test_a_failure_that_no_alert_hears_of_is_told_too(responder: LabDriver) -> None:
     responder.write_backup(
         metrics=str(responder.home / "gone"), nodes=[{"name": "m1", "host": "m9", "peerURLs": ["https://m9:2380"]}]
     )
@@ -389,7 +390,7 @@ def test_a_failure_that_no_alert_hears_of_is_told_too(responder: BackupResponder
     assert mentions(done.stderr, str(responder.home / "gone"), "spec.metrics")
 
 
-def test_metrics_are_written_also_where_it_fails(responder: BackupResponder) -> None:
+def test_metrics_are_written_also_where_it_fails(responder: LabDriver) -> None:
     metrics = responder.home / "metrics"
     metrics.mkdir()
     responder.write_backup(metrics=str(metrics))
@@ -410,7 +411,7 @@ def test_metrics_are_written_also_where_it_fails(responder: BackupResponder) -> 
     assert read_metrics(metrics / "runbook_snapshot_test.prom")["age_seconds"] > fresh + 1
 
 
-def test_a_directory_of_a_node_is_a_store_too(responder: BackupResponder) -> None:
+def test_a_directory_of_a_node_is_a_store_too(responder: LabDriver) -> None:
     responder.write_backup(store={"url": "host://m3/var/lib/backups"})
     done = responder.save(code=3)
     assert "-m 700 /var/lib/backups" in done.stderr
@@ -434,7 +435,7 @@ def test_a_directory_of_a_node_is_a_store_too(responder: BackupResponder) -> Non
         responder.lab.exec("m3", ["rm", "-rf", "/var/lib/backups"], check=True)
 
 
-def test_a_damaged_snapshot_is_found_out_wherever_it_lies(responder: BackupResponder) -> None:
+def test_a_damaged_snapshot_is_found_out_wherever_it_lies(responder: LabDriver) -> None:
     told = responder.saved()
     url = f"file://{responder.store}/{told['name']}"
     good = responder.runbook("snapshot", "verify", url, "--identity-file", responder.identity, "--output", "json")
@@ -451,7 +452,7 @@ def test_a_damaged_snapshot_is_found_out_wherever_it_lies(responder: BackupRespo
     assert "snapshot-locked" in missing.stderr
 
 
-def test_a_plain_file_is_pushed_once_it_is_proven(responder: BackupResponder) -> None:
+def test_a_plain_file_is_pushed_once_it_is_proven(responder: LabDriver) -> None:
     responder.lab.snapshot(responder.snapshot)
     made = json.loads(
         responder.runbook("snapshot", "push", responder.snapshot, responder.backup, "--output", "json").stdout

@@ -18,8 +18,8 @@ from runbook.backup.schedule.render import render
 from runbook.cluster.certificates import parse_certificate
 from runbook.lab import Lab
 from runbook.planfile.load import load_backup
-from tests.lab.kit import LabResponder
 from tests.lab.podkit import Pod, image_with_runbook
+from tests.support.driver.lab import LabDriver
 
 pytestmark = pytest.mark.lab
 STORE = "/mnt/backups"
@@ -60,7 +60,7 @@ def stored(pod: Pod) -> list[str]:
 
 
 def test_by_hand_from_etcd_to_the_store(pod: Pod, identity: Any, tmp_path: Path) -> None:
-    responder = LabResponder(pod.lab, tmp_path)
+    responder = LabDriver(pod.lab, tmp_path)
     responder.put("era", "kept")
     assert list(pod.containers) == STEPS
     before = responder.revision(pod.host)

@@ -14,6 +14,7 @@ import pytest
 
 from runbook.lab import Lab
 from tests.integration.stores.conftest import BUCKETS
+from tests.support.lab_backups import assert_nothing_left_on_hosts
 from tests.support.lab_stores import Shipper, store_settings
 
 pytestmark = pytest.mark.lab
@@ -51,4 +52,4 @@ def test_a_snapshot_is_saved_listed_and_restored_in_each_kind_of_store(shipper: 
         proof = json.loads(responder.runbook("snapshot", "verify", url, *options_).stdout)
         assert proof["sha256"] == told["sha256"]
         assert not [n for n in os.listdir(responder.home) if "fetched" in n or n.endswith(".part")]
-    responder.nothing_left()
+    assert_nothing_left_on_hosts(responder.lab)

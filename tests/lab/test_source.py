@@ -19,8 +19,9 @@ from runbook.model.step import Probe, Target, probe
 from runbook.operate.late_rollback.rollback_source import scan_host_log
 from runbook.procedures import kept_data
 from runbook.procedures.etcd import host, source_snapshot
-from tests.lab.conftest import NAME, eventually
+from tests.lab.conftest import NAME
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, plan_of, said, sh, succeeded
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 RUN = "source-20260409t140000z-00aa"

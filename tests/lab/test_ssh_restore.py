@@ -9,8 +9,9 @@ import pytest
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.kit import BUMP, LabResponder
 from tests.lab.newcomer import HOSTS, Newcomer, newcomer
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -25,7 +26,7 @@ def test_a_restore_works_with_aliases_a_bastion_a_host_authority_and_red_hats_co
     user: Newcomer, tmp_path: Path
 ) -> None:
     lab, runbook = user.lab, user.runbook
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     revision = responder.take_snapshot()
     for node in lab.nodes:
         lab.exec(node.name, ["sh", "-c", "rm -rf /var/lib/etcd/member; kill -9 $(pgrep -x etcd)"], check=True)

@@ -28,10 +28,9 @@ from runbook.model.transport import Claim
 from runbook.model.trouble import HostFailureCause
 from runbook.stores.copying.host_files import script_output
 from tests.lab import ssh_kit
-from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import ListRecorder
 from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, SECRET, Laptop, ask
-from tests.support.patience import scale_seconds
+from tests.support.patience import eventually, scale_seconds
 
 pytestmark = pytest.mark.lab
 server, laptop = ssh_kit.server, ssh_kit.laptop

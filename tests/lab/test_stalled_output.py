@@ -12,19 +12,20 @@ import pytest
 from runbook.base.waits import WAITS
 from runbook.lab import Lab
 from runbook.procedures.replay import replay
-from tests.lab.kit import BUMP, LabResponder
 from tests.lab.unread import Unread
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 from tests.support.events import schema_violations
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 
 
 @pytest.fixture
-def responder(lab: Lab, tmp_path: Path) -> LabResponder:
-    return LabResponder(lab, tmp_path)
+def responder(lab: Lab, tmp_path: Path) -> LabDriver:
+    return LabDriver(lab, tmp_path)
 
 
-def ended_at(responder: LabResponder) -> bool:
+def ended_at(responder: LabDriver) -> bool:
     return any(line["event"] == "state" and line["to"] == "complete" for line in responder.lines())
 
 
@@ -38,7 +39,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_a_run_completes_though_nobody_reads(responder: LabResponder, case: str) -> None:
+def test_a_run_completes_though_nobody_reads(responder: LabDriver, case: str) -> None:
     more, stdout, stderr = CASES[case]
     responder.write_plan()
     revision = responder.take_snapshot()
@@ -53,7 +54,7 @@ def test_a_run_completes_though_nobody_reads(responder: LabResponder, case: str)
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_ctrl_c_is_heard_in_a_stalled_outage(responder: LabResponder, case: str) -> None:
+def test_ctrl_c_is_heard_in_a_stalled_outage(responder: LabDriver, case: str) -> None:
     more, stdout, stderr = CASES[case]
     responder.write_plan()
     responder.take_snapshot()
@@ -68,7 +69,7 @@ def test_ctrl_c_is_heard_in_a_stalled_outage(responder: LabResponder, case: str)
     responder.runbook("finish", "--yes")
 
 
-def test_a_reader_that_comes_back_has_all_and_the_result_last(responder: LabResponder) -> None:
+def test_a_reader_that_comes_back_has_all_and_the_result_last(responder: LabDriver) -> None:
     responder.write_plan()
     responder.take_snapshot()
     unread = Unread(responder, "pipe")

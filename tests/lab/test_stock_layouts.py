@@ -2,8 +2,9 @@
 
 import pytest
 
-from tests.lab.kit import LabResponder, enlarged
+from tests.lab.kit import enlarged
 from tests.lab.repairkit import members, on
+from tests.support.driver.lab import LabDriver
 from tests.support.stock_layouts import login, triage
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
@@ -27,7 +28,7 @@ def replace_m3(responder):
 
 
 def test_units_with_a_shell_and_without_a_deployment(fresh_lab, tmp_path):
-    responder = LabResponder(enlarged(fresh_lab(units="all", wait=180)), tmp_path)
+    responder = LabDriver(enlarged(fresh_lab(units="all", wait=180)), tmp_path)
     for host in responder.lab.nodes:
         on(responder, host.name, THROUGH_A_SHELL)
     responder.lab.wait_healthy(90)
@@ -43,7 +44,7 @@ def test_units_with_a_shell_and_without_a_deployment(fresh_lab, tmp_path):
 
 def test_a_member_of_an_external_etcd_with_its_own_prefix_is_replaced(fresh_lab, tmp_path):
     """The lab's API server knows no prefix, so only the keys that show the cluster's setup move."""
-    responder = LabResponder(enlarged(fresh_lab(api_hosts=1, wait=180)), tmp_path)
+    responder = LabDriver(enlarged(fresh_lab(api_hosts=1, wait=180)), tmp_path)
     for key in ("/calico/ipam/a", f"/k8s/prod{CONFIG}", "/k8s/prod/namespaces/kube-system"):
         responder.put(key, "{}")
     forget_setup(responder)

@@ -10,8 +10,9 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab import systems
-from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 PASSWORD = "only-for-this-test"
@@ -62,7 +63,7 @@ def test_a_restore_asks_nothing_and_tries_no_other_user(
     fresh_lab: Callable[..., Lab], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab = fresh_lab(nodes=1, layers=[systems.layer("sshd")])
-    responder = LabResponder(lab, tmp_path)
+    responder = LabDriver(lab, tmp_path)
     responder.write_plan()
     revision = responder.take_snapshot()
     person = Person(lab, tmp_path, monkeypatch)

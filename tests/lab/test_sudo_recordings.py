@@ -16,7 +16,7 @@ import zstandard
 
 from tests.lab import systems
 from tests.lab.console import sh
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 RECORDINGS = "/var/log/sudo-io"
@@ -44,7 +44,7 @@ def decode_layers(data, depth=2):
 class Site:
     """A cluster whose login needs a recording sudo. ``values`` are what no recording may have, by name."""
 
-    responder: LabResponder
+    responder: LabDriver
     values: dict[str, bytes]
 
     def type(self, *words, code=0):
@@ -90,7 +90,7 @@ def make_site(fresh_lab, tmp_path, monkeypatch):
             sh(lab, node.name, "echo Defaults log_input, log_output >> /etc/sudoers")
         monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(tmp_path / "backup.key"))
         key_line = sh(lab, "m1", "sed -n 2p /etc/kubernetes/pki/ca.key").strip()
-        site = Site(LabResponder(lab, tmp_path), {"the CA's key": key_line.encode()})
+        site = Site(LabDriver(lab, tmp_path), {"the CA's key": key_line.encode()})
         site.put_secret("saved")
         return site
 

@@ -11,16 +11,16 @@ import pytest
 from runbook.backup import metrics
 from runbook.cluster.identity import EMPTY, KUBEADM_CONFIG
 from runbook.lab import Lab
-from tests.lab.conftest import eventually
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.lab_follower import _put
 from tests.support.lab_recovery import kill_etcd
+from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
 
 def test_backups_of_an_empty_cluster_hide_nothing(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = BackupResponder(lab := fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(lab := fresh_lab(nodes=1), tmp_path)
     responder.store.mkdir()
     keep = {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}
     responder.write_backup(keep=keep, metrics=str(tmp_path))

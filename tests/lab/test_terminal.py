@@ -18,7 +18,7 @@ from runbook.model.step import RunInputs
 from runbook.model.transport import Claim
 from runbook.planfile.load import load
 from runbook.view.progress import waiting
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.patience import scale_seconds
 from tests.support.terminal_run import QUESTION, typed_run
 
@@ -32,7 +32,7 @@ mv db whole && head -c $(($(stat -c %s whole) / 2 + 64)) whole > db && sleep {se
 """
 
 
-def test_the_rate_to_the_nodes_is_measured(responder: LabResponder) -> None:
+def test_the_rate_to_the_nodes_is_measured(responder: LabDriver) -> None:
     plan = load(responder.write_plan())
 
     def rate() -> float | None:
@@ -48,7 +48,7 @@ def test_the_rate_to_the_nodes_is_measured(responder: LabResponder) -> None:
 
 
 def test_a_write_during_the_question_needs_no_other_one(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     responder.lab.fill(mb=2)
     slow = SLOW_DISK.format(seconds=int(scale_seconds(2)) + 3)
     responder.lab.exec("m1", ["sh", "-c", "cat > /root/slow && chmod +x /root/slow"], input=slow, check=True)

@@ -11,10 +11,10 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.conftest import NAME
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.moments import RESUMED, ROLLED_BACK, Moments
 from tests.lab.real_api import kubectl
 from tests.lab.repairkit import on, plan
+from tests.support.driver.lab import LabDriver
 from tests.support.lab_shop import assert_back, compact, delete, get, open_shop
 from tests.support.repair_kills import killed_at_a_new_moment
 
@@ -30,18 +30,18 @@ def cluster() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def responder(cluster: Lab, tmp_path: Path) -> Responder:
-    made = Responder(cluster, tmp_path)
+def responder(cluster: Lab, tmp_path: Path) -> LabDriver:
+    made = LabDriver(cluster, tmp_path)
     made.put("era", "kept")
     open_shop(made)
     return made
 
 
-def undelete(responder: Responder, *words: str | Path, code: int = 0) -> str:
+def undelete(responder: LabDriver, *words: str | Path, code: int = 0) -> str:
     return responder.runbook("undelete", *words, *responder.logins(hosts="m2"), "--yes", code=code).stderr
 
 
-def test_one_command_with_one_host_and_no_backup(responder: Responder) -> None:
+def test_one_command_with_one_host_and_no_backup(responder: LabDriver) -> None:
     delete(responder)
     responder.put("later", "stays")
     assert "namespace/shop" in undelete(responder, "secret/shop/db", code=3)
@@ -59,7 +59,7 @@ def test_one_command_with_one_host_and_no_backup(responder: Responder) -> None:
 
 
 @pytest.mark.long
-def test_the_advice_corrects_a_typo_and_repeating_the_undelete_changes_nothing(responder: Responder) -> None:
+def test_the_advice_corrects_a_typo_and_repeating_the_undelete_changes_nothing(responder: LabDriver) -> None:
     def first_advice(*words: str, code: int) -> list[str]:
         done = responder.runbook(*words, "--output=json", code=code)
         return shlex.split(json.loads(done.stdout.splitlines()[-1])["next"][0])[1:]
@@ -75,7 +75,7 @@ def test_the_advice_corrects_a_typo_and_repeating_the_undelete_changes_nothing(r
 
 
 @pytest.mark.long
-def test_after_a_compaction_it_finds_the_backup_on_a_host(responder: Responder) -> None:
+def test_after_a_compaction_it_finds_the_backup_on_a_host(responder: LabDriver) -> None:
     on(responder, "m2", "mkdir -p /var/backups/etcd")
     responder.etcdctl("m2", "snapshot", "save", "/var/backups/etcd/nightly.db")
     delete(responder)
@@ -89,7 +89,7 @@ def test_after_a_compaction_it_finds_the_backup_on_a_host(responder: Responder) 
 
 
 @pytest.mark.long
-def test_after_a_compaction_it_takes_a_snapshot(responder: Responder) -> None:
+def test_after_a_compaction_it_takes_a_snapshot(responder: LabDriver) -> None:
     responder.etcdctl("m2", "snapshot", "save", "/root/nightly.db")
     responder.snapshot.write_bytes(responder.lab.exec_bytes("m2", ["cat", "/root/nightly.db"]).stdout)
     delete(responder)
@@ -108,7 +108,7 @@ def test_after_a_compaction_it_takes_a_snapshot(responder: Responder) -> None:
 
 
 @pytest.mark.long
-def test_a_second_attempt_has_all_objects_after_half_of_them_were_rolled_back(responder: Responder) -> None:
+def test_a_second_attempt_has_all_objects_after_half_of_them_were_rolled_back(responder: LabDriver) -> None:
     delete(responder)
     file = plan(responder, {"undelete": "namespace/shop"})
     responder.kill_at(
@@ -134,7 +134,7 @@ def test_a_second_attempt_has_all_objects_after_half_of_them_were_rolled_back(re
 
 @pytest.mark.long
 @pytest.mark.parametrize("part", RESUMED)
-def test_resumed_after_each_command(responder: Responder, part: str) -> None:
+def test_resumed_after_each_command(responder: LabDriver, part: str) -> None:
     delete(responder)
     file, seen = plan(responder, {"undelete": "namespace/shop"}), Moments(part)
     seen.draw(responder, file)
@@ -151,7 +151,7 @@ def test_resumed_after_each_command(responder: Responder, part: str) -> None:
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("part", ROLLED_BACK)
-def test_rolled_back_after_each_command(responder: Responder, part: int | str) -> None:
+def test_rolled_back_after_each_command(responder: LabDriver, part: int | str) -> None:
     responder.stops_between_commands, seen = True, Moments(part)
     while not seen.is_over:
         delete(responder)

@@ -14,12 +14,12 @@ import pytest
 from runbook.drill.level_cluster import ENCRYPTION_CONFIG_PATH
 from runbook.lab import Lab
 from tests.cluster.real.api import pod_spec, unique
-from tests.lab.conftest import NAME, eventually
-from tests.lab.faults.triage.kit import Responder
+from tests.lab.conftest import NAME
 from tests.lab.real_api import BUILT, kubectl, real_api
 from tests.lab.repairkit import on
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.ledger import PASSWORD, Ledger
+from tests.support.patience import eventually
 
 pytestmark = [
     *(pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)),
@@ -34,8 +34,8 @@ def cluster() -> Iterator[Lab]:
 
 
 @pytest.fixture
-def responder(cluster: Lab, tmp_path: Path) -> Responder:
-    return Responder(cluster, tmp_path)
+def responder(cluster: Lab, tmp_path: Path) -> LabDriver:
+    return LabDriver(cluster, tmp_path)
 
 
 @pytest.fixture
@@ -43,13 +43,13 @@ def ledger(cluster: Lab) -> Ledger:
     return Ledger(partial(kubectl, cluster), unique("ledger")).open()
 
 
-def undelete(responder: Responder, *words: str | Path, code: int = 0) -> str:
+def undelete(responder: LabDriver, *words: str | Path, code: int = 0) -> str:
     done = responder.runbook("undelete", *words, *responder.logins(), "--yes", code=code)
     print(done.stderr, done.stdout)
     return done.stderr
 
 
-def found(responder: Responder) -> dict[str, dict]:
+def found(responder: LabDriver) -> dict[str, dict]:
     """The findings before the question, by what they are about."""
     return {line["data"]["about"]: line for line in responder.lines() if "about" in line.get("data", {})}
 
@@ -58,7 +58,7 @@ def policy(ledger: Ledger, word: str) -> None:
     ledger.patch(f"pv/{ledger.name}", {"spec": {"persistentVolumeReclaimPolicy": word}})
 
 
-def test_a_namespace_is_as_it_was_and_its_undo_is_guarded(responder: Responder, ledger: Ledger) -> None:
+def test_a_namespace_is_as_it_was_and_its_undo_is_guarded(responder: LabDriver, ledger: Ledger) -> None:
     job = {"completions": 0, "template": {"spec": {**pod_spec(), "restartPolicy": "Never"}}}
     ledger.create({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate"}, "spec": job})
     ledger("wait", "--for=condition=Complete", "job/migrate")
@@ -94,7 +94,7 @@ def test_a_namespace_is_as_it_was_and_its_undo_is_guarded(responder: Responder, 
 
 
 def test_a_deleted_definition_and_single_objects_are_undeleted_and_rolled_back(
-    responder: Responder, ledger: Ledger
+    responder: LabDriver, ledger: Ledger
 ) -> None:
     """The host's keys are away, so only the API server can read the Secret, as with KMS."""
     before = ledger.state()
@@ -117,7 +117,7 @@ def test_a_deleted_definition_and_single_objects_are_undeleted_and_rolled_back(
 
 
 def test_a_finalizer_and_a_webhook_are_named_and_the_run_outlasts_a_compaction(
-    responder: Responder, ledger: Ledger
+    responder: LabDriver, ledger: Ledger
 ) -> None:
     ledger.patch("configmap/settings", {"metadata": {"finalizers": ["example.com/hold"]}})
     policy(ledger, "Delete")  # the controller deletes no hostPath outside /tmp, so the volume stays
@@ -152,7 +152,7 @@ def test_a_finalizer_and_a_webhook_are_named_and_the_run_outlasts_a_compaction(
     assert ledger.state() == before
 
 
-def test_a_password_that_was_rotated_while_a_finalizer_held_its_owner(responder: Responder, ledger: Ledger) -> None:
+def test_a_password_that_was_rotated_while_a_finalizer_held_its_owner(responder: LabDriver, ledger: Ledger) -> None:
     main = f"{ledger.books}/main"
     ledger.patch(main, {"metadata": {"finalizers": ["example.com/hold"]}})
     ledger("delete", main, "--wait=false")
@@ -164,8 +164,8 @@ def test_a_password_that_was_rotated_while_a_finalizer_held_its_owner(responder:
     assert found(responder)["meanwhile"]["data"]["names"] == [f"secrets/{ledger.name}/password"]
 
 
-def test_the_bundle_has_the_keys_that_the_host_has_lost(responder: Responder, monkeypatch: pytest.MonkeyPatch) -> None:
-    keeper, secret = BackupResponder(responder.lab, responder.home), Ledger(partial(kubectl, responder.lab), "default")
+def test_the_bundle_has_the_keys_that_the_host_has_lost(responder: LabDriver, monkeypatch: pytest.MonkeyPatch) -> None:
+    keeper, secret = LabDriver(responder.lab, responder.home), Ledger(partial(kubectl, responder.lab), "default")
     secret("create", "secret", "generic", "old", "--from-literal=a=b")
     keeper.store.mkdir(mode=0o700)
     keeper.write_backup(bundle=True)

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.kit import LabResponder
 from tests.support.closing_terminal import Window, window
+from tests.support.driver.lab import LabDriver
 
 pytestmark = pytest.mark.lab
 
@@ -22,7 +22,7 @@ def await_prompt(terminal: Window, number: int) -> None:
     terminal.watch_until(lambda: terminal.shown.count(b" to continue: ") == number)
 
 
-def asks_once(responder: LabResponder, name: str, *command: str | Path, code: int) -> None:
+def asks_once(responder: LabDriver, name: str, *command: str | Path, code: int) -> None:
     """Write an object while the prompt waits, and agree."""
     with window(["-m", "runbook", *command], responder.home / "state") as terminal:
         await_prompt(terminal, 1)
@@ -32,7 +32,7 @@ def asks_once(responder: LabResponder, name: str, *command: str | Path, code: in
         assert terminal.exit_code() == code
 
 
-def decline_resume(responder: LabResponder) -> None:
+def decline_resume(responder: LabDriver) -> None:
     with window(["-m", "runbook", "resume"], responder.home / "state") as terminal:
         await_prompt(terminal, 1)
         assert b"More is at stake" in terminal.shown
@@ -43,7 +43,7 @@ def decline_resume(responder: LabResponder) -> None:
 def test_writes_during_a_prompt_a_halt_an_adoption_or_a_rollback_are_counted_as_lost(
     fresh_lab: Callable[..., Lab], tmp_path: Path
 ) -> None:
-    responder = LabResponder(fresh_lab(nodes=1), tmp_path)
+    responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     responder.lab.snapshot(responder.snapshot)
     plan = responder.write_plan()
     asks_once(responder, "prompt", "run", plan, "--pause-at", "before-outage", code=4)

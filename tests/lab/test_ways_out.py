@@ -10,7 +10,9 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.kit import BUMP, LabResponder, enlarged
+from tests.lab.kit import enlarged
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
 
 pytestmark = pytest.mark.lab
 
@@ -19,7 +21,7 @@ pytestmark = pytest.mark.lab
 def test_the_printed_commands_lead_from_dead_hosts_to_a_complete_restore(
     fresh_lab: Callable[..., Lab], tmp_path: Path, nodes: int, dead: int
 ) -> None:
-    responder = LabResponder(enlarged(fresh_lab(nodes=nodes)), tmp_path)
+    responder = LabDriver(enlarged(fresh_lab(nodes=nodes)), tmp_path)
     responder.write_plan()
     revision = responder.take_snapshot()
     for host in responder.lab.nodes[-dead:]:
@@ -38,7 +40,7 @@ def test_the_printed_commands_lead_from_dead_hosts_to_a_complete_restore(
 
 @pytest.mark.parametrize("nodes", [3, 5])
 def test_the_survivor_has_the_newest_data(fresh_lab: Callable[..., Lab], tmp_path: Path, nodes: int) -> None:
-    responder = LabResponder(enlarged(fresh_lab(nodes=nodes)), tmp_path)
+    responder = LabDriver(enlarged(fresh_lab(nodes=nodes)), tmp_path)
     responder.write_plan()
     responder.take_snapshot()
     for host in responder.lab.nodes[nodes // 2 :]:
@@ -53,7 +55,7 @@ def test_the_survivor_has_the_newest_data(fresh_lab: Callable[..., Lab], tmp_pat
     assert responder.get("m1", "era") == "lost", "what the old snapshot does not have"
 
 
-def test_with_no_host_left_only_booting_helps(responder: LabResponder) -> None:
+def test_with_no_host_left_only_booting_helps(responder: LabDriver) -> None:
     responder.write_plan()
     responder.take_snapshot()
     for host in responder.lab.nodes:

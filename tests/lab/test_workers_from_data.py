@@ -5,7 +5,8 @@ import json
 import pytest
 import yaml
 
-from tests.lab.kit import LabResponder, enlarged
+from tests.lab.kit import enlarged
+from tests.support.driver.lab import LabDriver
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -14,7 +15,7 @@ LINK = f"mkdir /srv/m; cd {MANIFESTS}; for f in *.yaml; do cp -a $f /srv/m; ln -
 
 def test_a_restore_of_the_survivor(fresh_lab, tmp_path):
     lab = enlarged(fresh_lab(nodes=3, workers=1))
-    responder, worker = LabResponder(lab, tmp_path), next(host for host in lab.hosts if host.name == "w1")
+    responder, worker = LabDriver(lab, tmp_path), next(host for host in lab.hosts if host.name == "w1")
     lab.exec("m1", ["sh", "-ec", LINK], check=True)
     responder.put(
         "/registry/daemonsets/kube-system/kube-proxy",

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 
 
 def full_pipe() -> tuple[int, int]:
@@ -40,7 +40,7 @@ OUTPUTS: dict[str, Callable[[], tuple[int, int]]] = {"pipe": full_pipe, "termina
 class Unread:
     """A command that is typed by a responder, with each output of a kind that takes nothing, or "" for none."""
 
-    responder: LabResponder
+    responder: LabDriver
     stdout: str = ""
     stderr: str = ""
     ends: dict[str, int] = field(default_factory=dict)

@@ -20,9 +20,9 @@ from runbook.model.step import Action, Probe, Scope, Step, Target
 from runbook.procedures.etcd.steps import STEPS
 from runbook.procedures.etcd.steps.outage import StopEtcd, SwapData
 from runbook.procedures.etcd.steps.prepare import RestoreAside
-from tests.lab.conftest import NAME, eventually
+from tests.lab.conftest import NAME
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, on_all, plan_of, said, sh, succeeded
-from tests.support.patience import PATIENT
+from tests.support.patience import PATIENT, eventually
 
 FORWARD = tuple(step for step in STEPS if not isinstance(step, CheckStep))
 """The steps that act; the checks have tests of their own."""

@@ -16,7 +16,7 @@ from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
 from runbook.lab.guest.jsonhttp import Stream, StreamEnded
 from runbook.lab.health import api_client
-from tests.lab.conftest import eventually
+from tests.support.patience import eventually
 
 Json = dict[str, Any]
 PODS = "/api/v1/namespaces/default/pods"

@@ -19,8 +19,8 @@ from runbook.drill.api_objects import DEFINITIONS
 from runbook.drill.record import Json
 from runbook.lab import toolchain
 from runbook.lab.guest.jsonhttp import Client
-from tests.lab.conftest import eventually
 from tests.support.drills import source
+from tests.support.patience import eventually
 
 VALUE = "c3dvcmRmaXNo"
 

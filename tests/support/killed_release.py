@@ -1,7 +1,7 @@
 """Kill a release during an operation, and check that the cluster is whole afterwards."""
 
-from tests.lab.faults.triage.damage import takes_writes
 from tests.lab.repairkit import members
+from tests.support.driver.witness import takes_writes
 
 FILES = "find /etc/kubernetes /etc/systemd/system -type f -exec cksum {} + | sort"
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 from runbook.runs.journal import Line
-from tests.lab.faults.triage.damage import takes_writes
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.moments import Moment, Moments
 from tests.lab.repairkit import SSH_CLIENT, on
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import takes_writes
 
 FILES = """
 cd /etc; find systemd/system kubernetes/manifests etcd.env -type d -print -o -exec cksum {} + 2> /dev/null | sort
@@ -17,7 +17,7 @@ find /var/lib -maxdepth 3 -path '/var/lib/etcd-runbook/*' ! -name forks ! -path 
 """
 
 
-class Operator(Responder):
+class Operator(LabDriver):
     def logins(self, user: str = "root", hosts: str = "") -> list[str]:
         apart = [f"--host={user}@{host.ip}" for host in self.lab.api_hosts if not host.etcd]
         return [*apart, *super().logins(user, hosts), f"--ssh-transport={SSH_CLIENT}"]

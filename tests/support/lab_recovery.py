@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any
 
 from runbook.lab import Lab
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 
 NAMESPACE, VALUE = "/registry/namespaces/payments", "never-to-be-shown"
 
 
-def notes(responder: LabResponder) -> dict[str, Any]:
+def notes(responder: LabDriver) -> dict[str, Any]:
     return {note["id"]: note["data"] for note in responder.lines()[0]["recovered"]["notes"]}
 
 

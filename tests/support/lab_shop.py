@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import json
 
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.real_api import kubectl
+from tests.support.driver.lab import LabDriver
 
 SHOP = """
 {apiVersion: v1, kind: Namespace, metadata: {name: shop}}
@@ -21,11 +21,11 @@ SHOP = """
 """
 
 
-def get(responder: Responder, name: str) -> dict:
+def get(responder: LabDriver, name: str) -> dict:
     return json.loads(kubectl(responder.lab, "get", "-nshop", name, "-ojson", "--ignore-not-found") or "{}")
 
 
-def open_shop(responder: Responder) -> None:
+def open_shop(responder: LabDriver) -> None:
     kubectl(responder.lab, "delete", "namespace/shop", "pv/shop", "--ignore-not-found")
     kubectl(responder.lab, "create", "-nshop", "--validate=false", "-f-", input=f"---{SHOP}")
     owner = {
@@ -45,16 +45,16 @@ def open_shop(responder: Responder) -> None:
     )
 
 
-def delete(responder: Responder) -> None:
+def delete(responder: LabDriver) -> None:
     kubectl(responder.lab, "delete", "namespace", "shop")
 
 
-def compact(responder: Responder) -> None:
+def compact(responder: LabDriver) -> None:
     responder.put("era", "kept")
     responder.etcdctl("m1", "compact", "--physical", str(responder.revision("m1")))
 
 
-def assert_back(responder: Responder) -> None:
+def assert_back(responder: LabDriver) -> None:
     secret = get(responder, "secret/db")
     assert secret["data"] == {"password": "c2VjcmV0"}
     assert [one["uid"] for one in secret["metadata"]["ownerReferences"]] == [

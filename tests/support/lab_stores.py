@@ -13,12 +13,12 @@ from typing import Any
 import yaml
 
 from tests.integration.stores.servers import KINDS
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
 
 NODE_DIRECTORY = "/var/lib/backups"
 
 
-class Shipper(BackupResponder):
+class Shipper(LabDriver):
     """A responder in the lab's operator network, with what gives access to a store."""
 
     env: dict[str, str]

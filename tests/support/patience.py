@@ -8,6 +8,9 @@ from __future__ import annotations
 
 import functools
 import time
+from collections.abc import Callable
+
+from runbook.lab.errors import LabError
 
 WORK, ORDINARY = 300_000, 0.012
 """Counting so far takes an idle machine of 2024 so many seconds."""
@@ -18,6 +21,24 @@ PATIENT = ("--dial-timeout=30s", "--command-timeout=30s")
 def scale_seconds(seconds: float) -> float:
     """What so many seconds are on this machine now; never fewer."""
     return seconds * _slowness(int(time.monotonic() / 5))
+
+
+def eventually(what: str, holds: Callable[[], object], within: float = 90.0, every: float = 0.1) -> None:
+    """Wait until it holds, for so many seconds of an ordinary machine; fail, saying what, where it does not.
+
+    A command that fails on a host means "not yet": what is waited for may not answer before then.
+    """
+    within = scale_seconds(within)
+    limit = time.monotonic() + within
+    while True:
+        failure = ""
+        try:
+            if holds():
+                return
+        except LabError as error:
+            failure = f" ({error})"
+        assert time.monotonic() < limit, f"after {within:g} s still not: {what}{failure}"
+        time.sleep(every)
 
 
 @functools.lru_cache(maxsize=1)

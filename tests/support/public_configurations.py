@@ -12,8 +12,7 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.lab.layout import GUEST
-from tests.lab.conftest import eventually
-from tests.support.patience import PATIENT
+from tests.support.patience import PATIENT, eventually
 
 IP = "10.0.1.10"
 MANIFESTS = "/etc/kubernetes/manifests"

@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from runbook.runs.journal import Line
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.moments import Moment, Moments
+from tests.support.driver.lab import LabDriver
 
 
 def is_kill_moment(line: Line) -> Moment:
@@ -19,7 +19,7 @@ def is_kill_moment(line: Line) -> Moment:
 
 
 def killed_at_a_new_moment(
-    responder: Responder, words: tuple[str | Path, ...], seen: Moments, after: int = 0
+    responder: LabDriver, words: tuple[str | Path, ...], seen: Moments, after: int = 0
 ) -> Moment:
     """Return the moment, or () if there was no new one, and the run is killed before its verification."""
 

@@ -12,7 +12,7 @@ import termios
 import time
 from collections.abc import Iterator
 
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
 from tests.support.patience import scale_seconds
 
 QUESTION = r"\n\r*\n[^\n]* test [^\n]*: \Z"
@@ -35,7 +35,7 @@ class Terminal:
 
 
 @contextlib.contextmanager
-def typed_run(responder: LabResponder, code: int = 0) -> Iterator[Terminal]:
+def typed_run(responder: LabDriver, code: int = 0) -> Iterator[Terminal]:
     ours, theirs = os.openpty()
     termios.tcsetwinsize(theirs, (40, 160))
     env = {**os.environ, "RUNBOOK_STATE_DIR": str(responder.home / "state"), "TERM": "xterm"}

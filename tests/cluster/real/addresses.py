@@ -20,9 +20,9 @@ from tests.cluster.real.disks import pod_subnet
 from tests.cluster.real.judge import eventually, servers_not_ready
 from tests.cluster.real.lab import NAME, Part, down
 from tests.cluster.real.repairs import assert_whole, loop, put_old_data_back
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
 from tests.lab.addresses import move
+from tests.support.driver.real import RealDriver
 
 pytestmark = pytest.mark.real
 SETTINGS = "ClusterConfiguration"
@@ -43,7 +43,7 @@ def typed(lab: Lab, host: Host, line: str) -> str:
     return done.stdout
 
 
-def customise(responder: RealResponder) -> None:
+def customise(responder: RealDriver) -> None:
     """Encrypt the Secrets, and tell kubeadm: its upgrade and its join drop a flag that only the manifests have."""
     customs.customise(responder.lab)
     config = yaml.safe_load(
@@ -65,7 +65,7 @@ def boot_with(**addresses: str) -> None:
         lab.exec("operator", ["ip", "route", "replace", pod_subnet(host, lab.hosts), "via", host.ip], check=True)
 
 
-def readdress(responder: RealResponder, kind: str, **more: str) -> None:
+def readdress(responder: RealDriver, kind: str, **more: str) -> None:
     options = ("--tools", responder.tools(), "-o", responder.home / "plans", "--output=json")
     report = json.loads(responder.runbook("triage", *responder.hosts(), *options).stdout)
     assert report["recommended"] == "investigate"
@@ -79,7 +79,7 @@ def readdress(responder: RealResponder, kind: str, **more: str) -> None:
     cluster.operator_files(responder.lab)
 
 
-def assert_moved(responder: RealResponder, writer: Writer) -> None:
+def assert_moved(responder: RealDriver, writer: Writer) -> None:
     lab = responder.lab
     assert_whole(responder, writer)
     customs.assert_customised(lab)
@@ -130,7 +130,7 @@ def test_lone_address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(cluster, "ENDPOINT", "10.0.1.10:6443")
     versions = {"kubernetes": spec["kubernetes"].removeprefix("v"), "etcd": spec["etcd"].rpartition(".")[0]}
     lab, whole = cluster.up(nodes=1, workers=1, spares=1, **versions), Lab(NAME)
-    responder = RealResponder(lab, tmp_path)
+    responder = RealDriver(lab, tmp_path)
     responder.furnish()
     customise(responder)
     typed(lab, lab.nodes[0], NODE_IP.format(lab.nodes[0].ip))
@@ -147,7 +147,7 @@ def test_lone_address(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.usefixtures("last_use")
-def test_one_address(responder: RealResponder) -> None:
+def test_one_address(responder: RealDriver) -> None:
     """One of three moves, while a client writes."""
     lab = responder.lab
     customise(responder)
@@ -164,7 +164,7 @@ def test_one_address(responder: RealResponder) -> None:
 
 
 @pytest.mark.usefixtures("last_use")
-def test_all_addresses(responder: RealResponder) -> None:
+def test_all_addresses(responder: RealDriver) -> None:
     """All three move, and the cluster gets another endpoint."""
     lab = responder.lab
     customise(responder)
@@ -182,7 +182,7 @@ def test_all_addresses(responder: RealResponder) -> None:
 
 @pytest.mark.nodes(1)
 @pytest.mark.usefixtures("last_use")
-def test_moved_with_old_data(responder: RealResponder) -> None:
+def test_moved_with_old_data(responder: RealDriver) -> None:
     """The only control plane boots with a new address, and with data that went back in time."""
     writer = put_old_data_back(responder)
     boot_with(m1="10.0.1.20")
@@ -191,7 +191,7 @@ def test_moved_with_old_data(responder: RealResponder) -> None:
 
 
 @pytest.mark.nodes(1)
-def test_reissued(responder: RealResponder) -> None:
+def test_reissued(responder: RealDriver) -> None:
     """The only control plane has lost all its pairs, and etcd has ended since."""
     lab = responder.lab
     with Writer(lab) as writer:

@@ -9,8 +9,8 @@ import yaml
 
 from tests.cluster.real.kubespray import sh
 from tests.cluster.real.members import KILL_WITH_API
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
+from tests.support.driver.real import RealDriver
 
 pytestmark = [pytest.mark.real, pytest.mark.nodes(1, workers=1)]
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
@@ -20,7 +20,7 @@ START_RUNTIME_THEN_KUBELET = (
 )
 
 
-def test_a_busy_cluster_is_asked_once(responder: RealResponder) -> None:
+def test_a_busy_cluster_is_asked_once(responder: RealDriver) -> None:
     """The result lists each acknowledged write that the API server has lost."""
     responder.take_snapshot()
     responder.init()
@@ -36,7 +36,7 @@ def test_a_busy_cluster_is_asked_once(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_the_image_judges_etcds_flags(responder: RealResponder) -> None:
+def test_the_image_judges_etcds_flags(responder: RealDriver) -> None:
     """The kubelet is stopped, so no log has the error. A run that halts on it goes on after a correction."""
     (node,) = responder.lab.nodes
 
@@ -66,7 +66,7 @@ def test_the_image_judges_etcds_flags(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_a_dead_runtime_is_an_answer(responder: RealResponder) -> None:
+def test_a_dead_runtime_is_an_answer(responder: RealDriver) -> None:
     """The only control plane has no container runtime. No guard refuses, and the restore works once it is started."""
     (node,) = responder.lab.nodes
     responder.take_snapshot()

@@ -15,15 +15,15 @@ from tests.cluster.real.cluster import not_ready, up
 from tests.cluster.real.judge import NOTES
 from tests.cluster.real.lab import NAME, down
 from tests.cluster.real.members import status
-from tests.cluster.real.responder import RealResponder
-from tests.lab.kit import BUMP
+from tests.support.driver.real import RealDriver
+from tests.support.driver.witness import BUMP
 
 Row = tuple[str, float, dict[str, float], list[str]]
 ROWS: list[Row] = []
 
 
 @pytest.fixture
-def responder(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealResponder]:
+def responder(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDriver]:
     """A responder at the cluster that is up, which has what any cluster has; a new one after a scenario that failed."""
     lab, marker = Lab(NAME), request.node.get_closest_marker("nodes")
     nodes = marker.args[0] if marker else 3
@@ -49,7 +49,7 @@ def responder(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealRe
             kubernetes=kubernetes,
             etcd=series,
         )
-    found = RealResponder(lab, tmp_path)
+    found = RealDriver(lab, tmp_path)
     found.furnish()
     begun = time.monotonic()
     yield found

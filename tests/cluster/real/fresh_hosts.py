@@ -20,10 +20,10 @@ from tests.cluster.real.cluster import ENDPOINT, not_ready
 from tests.cluster.real.judge import eventually
 from tests.cluster.real.kubespray import sh
 from tests.cluster.real.lab import Part
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.schedules import LabS3, s3  # noqa: F401 - a fixture
 from tests.cluster.real.writer import Writer
 from tests.lab.faults.kit import begins
+from tests.support.driver.real import RealDriver
 
 pytestmark = [pytest.mark.real, pytest.mark.spare_machines]
 FILES = "find /etc/kubernetes /var/lib/kubelet /var/lib/etcd/ ! -type d 2> /dev/null | sort; crictl pods -q"
@@ -31,7 +31,7 @@ STAYS = "crictl ps -q --label io.kubernetes.pod.name=stays"
 SERVER = "sed -n 's/^ *server: //p' /etc/kubernetes/kubelet.conf"
 
 
-def write_plan(responder: RealResponder, url: str, endpoint: str = "") -> None:
+def write_plan(responder: RealDriver, url: str, endpoint: str = "") -> None:
     responder.runbook("init", "--fresh-hosts", *responder.hosts(), "--snapshot", url, "-o", responder.plan, "--force")
     plan = yaml.safe_load(responder.plan.read_text())
     assert plan["spec"]["restore"]["freshHosts"]["endpoint"] == ENDPOINT
@@ -39,7 +39,7 @@ def write_plan(responder: RealResponder, url: str, endpoint: str = "") -> None:
     responder.plan.write_text(yaml.safe_dump(plan))
 
 
-def assert_back(responder: RealResponder, writers: tuple[Writer, Writer], token: str) -> None:
+def assert_back(responder: RealDriver, writers: tuple[Writer, Writer], token: str) -> None:
     lab, (early, late) = responder.lab, writers
     responder.judge("the restore")
     customs.assert_customised(lab)
@@ -58,7 +58,7 @@ def whose(lab: Lab, host: Host, token: str) -> str:
     return json.loads(said)["status"].get("user", {}).get("username", "")
 
 
-def test_fresh_hosts(responder: RealResponder, s3: LabS3, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
+def test_fresh_hosts(responder: RealDriver, s3: LabS3, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
     """First with the old endpoint, then a rollback. Then with another endpoint, killed and resumed."""
     old, whole = responder.lab, Lab(responder.lab.name)
     worker, new = old.hosts[-1], replace(responder, lab=Part(whole, whole.nodes[3:]))
@@ -110,13 +110,13 @@ def test_fresh_hosts(responder: RealResponder, s3: LabS3, monkeypatch: pytest.Mo
     assert json.loads(new.runbook("triage", *new.hosts(), "--output=json").stdout)["recommended"] == "nothing"
 
 
-def copy_out(responder: RealResponder, folder: Path, name: str) -> None:
+def copy_out(responder: RealDriver, folder: Path, name: str) -> None:
     """Do what `cp -r /etc/kubernetes/NAME FOLDER` does on the first control plane."""
     packed = base64.b64decode(sh(responder.lab, responder.lab.nodes[0], f"tar -C /etc/kubernetes -c {name} | base64"))
     subprocess.run(["tar", "-x", "-C", str(folder)], input=packed, check=True)
 
 
-def test_snapshot_and_pki(responder: RealResponder) -> None:
+def test_snapshot_and_pki(responder: RealDriver) -> None:
     """The backup has no manifests. The old ones had encryption and a fifth pod, which kubeadm knows nothing of."""
     old, whole = responder.lab, Lab(responder.lab.name)
     worker, new = old.hosts[-1], replace(responder, lab=Part(whole, whole.nodes[3:]))

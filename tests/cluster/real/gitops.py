@@ -13,9 +13,9 @@ import yaml
 from runbook.runs.run_history import line_time
 from tests.cluster.real.api import Json, deployment
 from tests.cluster.real.judge import eventually
-from tests.cluster.real.responder import RealResponder, config
 from tests.cluster.real.tenants import definition
 from tests.cluster.real.workloads import within
+from tests.support.driver.real import RealDriver, config
 
 pytestmark = [pytest.mark.real, pytest.mark.nodes(1, workers=1)]
 EXAMPLE = Path(__file__).parents[3] / "plans" / "gitops.yaml"
@@ -69,19 +69,19 @@ def application_sets(node: str) -> list[Json]:
     return [idle, definition("Application", "Namespaced", "argoproj.io")]
 
 
-def argo_pods(responder: RealResponder) -> str:
+def argo_pods(responder: RealDriver) -> str:
     return responder.api.kubectl("get", "pods", "-n", "argocd", "-l", f"app={ARGO}", "--no-headers")
 
 
-def on_worker(responder: RealResponder, text: str) -> str:
+def on_worker(responder: RealDriver, text: str) -> str:
     return responder.lab.exec(responder.lab.hosts[-1].name, ["sh", "-c", text], check=True).stdout
 
 
-def orders(responder: RealResponder) -> str:
+def orders(responder: RealDriver) -> str:
     return responder.api.kubectl("get", "configmap", "orders", "-n", "argocd", "--ignore-not-found", "-o", "name")
 
 
-def wait_for_argo(responder: RealResponder) -> None:
+def wait_for_argo(responder: RealDriver) -> None:
     def wrong() -> str:
         pods = argo_pods(responder)
         return "" if "1/1" in pods and "Running" in pods else pods or "no pod"
@@ -89,14 +89,14 @@ def wait_for_argo(responder: RealResponder) -> None:
     eventually("the controller runs", wrong, 180)
 
 
-def reference(responder: RealResponder, *words: str | Path) -> str:
+def reference(responder: RealDriver, *words: str | Path) -> str:
     """Type a command that halts."""
     result = responder.runbook(*words, "--output", "json", code=4).stdout.splitlines()[-1]
     return json.loads(result)["reference"]
 
 
 @pytest.fixture
-def accident(responder: RealResponder) -> Iterator[None]:
+def accident(responder: RealDriver) -> Iterator[None]:
     """A bad commit has deleted `orders` after the snapshot. The plan has the example's steps."""
     worker = responder.lab.hosts[-1]
     on_worker(responder, f"mkdir -p {GIT}; rm -f {GIT}/prune")
@@ -119,7 +119,7 @@ def accident(responder: RealResponder) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("accident")
-def test_gitops_is_held(responder: RealResponder) -> None:
+def test_gitops_is_held(responder: RealDriver) -> None:
     """The run reaches the example's own pause, and is adopted on another machine, resumed, and rolled back."""
     assert reference(responder, "run", responder.plan, "--yes") == "paused"
     warned = [line["data"].get("tool") for line in responder.lines() if line.get("check") == "RestoredControllers"]
@@ -131,7 +131,7 @@ def test_gitops_is_held(responder: RealResponder) -> None:
     assert not responder.api.items("/api/v1/namespaces/argocd/pods")
 
     (responder.home / "elsewhere").mkdir()
-    other = RealResponder(responder.lab, responder.home / "elsewhere")
+    other = RealDriver(responder.lab, responder.home / "elsewhere")
     other.runbook("adopt", *responder.hosts())
 
     on_worker(responder, f"rm {GIT}/prune")
@@ -150,7 +150,7 @@ def test_gitops_is_held(responder: RealResponder) -> None:
 
 
 @pytest.mark.usefixtures("accident")
-def test_gitops_returns_with_a_running_kubelet(responder: RealResponder) -> None:
+def test_gitops_returns_with_a_running_kubelet(responder: RealDriver) -> None:
     """Why the example stops the kubelets: they start the snapshot's pods without any controller."""
     responder.api.kubectl("scale", "statefulset", ARGO, "-n", "argocd", "--replicas=0")
     eventually("its pod is gone", lambda: argo_pods(responder))

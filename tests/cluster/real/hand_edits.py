@@ -19,7 +19,7 @@ from tests.cluster.real.fresh_hosts import copy_out, write_plan
 from tests.cluster.real.judge import eventually, servers_not_ready
 from tests.cluster.real.kubespray import sh
 from tests.cluster.real.lab import Part
-from tests.cluster.real.responder import RealResponder
+from tests.support.driver.real import RealDriver
 
 pytestmark = [pytest.mark.real, pytest.mark.spare_machines]
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -103,7 +103,7 @@ def assert_edits_in_effect(lab: Lab, host: Host) -> None:
     assert manifest == extra_pod(host), "what the kubelet, the API server and admission added is left out"
 
 
-def test_hand_edits(responder: RealResponder) -> None:
+def test_hand_edits(responder: RealDriver) -> None:
     """A raised quota, an audit log with its volume, and one more static pod."""
     old, whole = responder.lab, Lab(responder.lab.name)
     new = replace(responder, lab=Part(whole, whole.nodes[3:]))

@@ -11,7 +11,7 @@ import pytest
 from runbook.lab.programs import cache_dir, locked
 from tests.cluster.real.api import deployment, unique
 from tests.cluster.real.large import compact
-from tests.cluster.real.responder import RealResponder
+from tests.support.driver.real import RealDriver
 from tools import condaforge
 
 pytestmark = pytest.mark.real
@@ -62,7 +62,7 @@ def printed(screen: str, program: str) -> list[str]:
 
 
 @pytest.mark.nodes(1)
-def test_helm_uninstall(responder: RealResponder) -> None:
+def test_helm_uninstall(responder: RealDriver) -> None:
     lab = responder.lab
     namespace = unique("helm")
     chart = write_chart(responder.home / "chart")

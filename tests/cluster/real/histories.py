@@ -9,8 +9,8 @@ import pytest
 from tests.cluster.real import members
 from tests.cluster.real.judge import eventually
 from tests.cluster.real.repairs import assert_whole, loop
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
+from tests.support.driver.real import RealDriver
 
 pytestmark = pytest.mark.real
 RESTORE_ALONE = """
@@ -23,7 +23,7 @@ cd /var/lib/etcd; rm -r own.db member; mv new/member .; rmdir new
 """
 
 
-def test_two_histories(responder: RealResponder) -> None:
+def test_two_histories(responder: RealDriver) -> None:
     """Both plans pass their checks. That of the majority runs, and none of its clients' requests fails."""
     lab, (first, _, third) = responder.lab, responder.lab.nodes
     responder.seen = responder.revision_shown()

@@ -29,8 +29,8 @@ from tests.cluster.real import members, workloads
 from tests.cluster.real.api import Json, namespace, pod_spec, secret, unique
 from tests.cluster.real.judge import NOTES, eventually, new_pods, servers_not_ready
 from tests.cluster.real.power_cut import cut_power
-from tests.cluster.real.responder import RealResponder
 from tests.support import production_data, slow_line
+from tests.support.driver.real import RealDriver
 from tests.support.ssh_bytes import SshBytes
 
 pytestmark = pytest.mark.real
@@ -98,7 +98,7 @@ def stored(lab: Lab, prefix: str) -> set[int]:
     return {int(members.ask(lab, host, "kv/range", wanted).get("count", 0)) for host in lab.nodes}
 
 
-def assert_works(responder: RealResponder, era: str) -> None:
+def assert_works(responder: RealDriver, era: str) -> None:
     """The usual judge would list all pods in one request."""
     eventually("each API server answers", lambda: servers_not_ready(responder.lab), 180)
     assert responder.era() == era
@@ -107,7 +107,7 @@ def assert_works(responder: RealResponder, era: str) -> None:
     new_pods(responder.lab, responder.api, 180)
 
 
-def measured(responder: RealResponder, what: str, *args: str | Path) -> tuple[int, int]:
+def measured(responder: RealDriver, what: str, *args: str | Path) -> tuple[int, int]:
     """Type a command, which must end with 0. Return the bytes that it has moved, and its peak of memory."""
     begun, memory, said = time.monotonic(), 0, None
     with SshBytes(responder.lab) as moved, responder.popen(*args) as process:
@@ -123,14 +123,14 @@ def measured(responder: RealResponder, what: str, *args: str | Path) -> tuple[in
     return moved.total, memory
 
 
-def repair_plan(responder: RealResponder, repair: Json) -> Path:
+def repair_plan(responder: RealDriver, repair: Json) -> Path:
     plan, path = yaml.safe_load(responder.plan.read_text()), responder.home / "repair.yaml"
     spec = {key: value for key, value in plan["spec"].items() if key in ("nodes", "ssh", "paths")}
     path.write_text(json.dumps({**plan, "kind": "EtcdRepair", "spec": {**spec, "repair": [repair]}}))
     return path
 
 
-def test_power_cut(responder: RealResponder) -> None:
+def test_power_cut(responder: RealDriver) -> None:
     """All hosts boot with damaged data, so no kubelet stops a pod. The restore works without their help."""
     early, late = responder.snapshot_between_writers()
     responder.init()
@@ -142,7 +142,7 @@ def test_power_cut(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_power_cut_without_a_host(responder: RealResponder) -> None:
+def test_power_cut_without_a_host(responder: RealDriver) -> None:
     """One host stays off after the power cut. Its silence is an answer, so no guard is left without one."""
     early, late = responder.snapshot_between_writers()
     responder.init()
@@ -166,7 +166,7 @@ def compact(lab: Lab) -> None:
     members.ask(lab, lab.nodes[0], "kv/compaction", {"revision": revision, "physical": True})
 
 
-def test_compacted_meanwhile(responder: RealResponder) -> None:
+def test_compacted_meanwhile(responder: RealDriver) -> None:
     """Etcd compacts during the first copy of an undelete, and then after the question of a point in time."""
     lab, api, shop = responder.lab, responder.api, unique("shop")
     packed = production_data.gzipped(lab, production_data.fill(lab, 40))
@@ -185,7 +185,7 @@ def test_compacted_meanwhile(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
     workloads.delete_namespace(api, shop)
-    plan = responder.triage("point-in-time")
+    plan = responder.plan_from_triage("point-in-time")
     responder.summary(plan)
     compact(lab)
     written = yaml.safe_load(plan.read_text())
@@ -202,7 +202,7 @@ def test_compacted_meanwhile(responder: RealResponder) -> None:
         lab.crash(host.name)
 
 
-def test_production_size(responder: RealResponder, request: pytest.FixtureRequest) -> None:
+def test_production_size(responder: RealDriver, request: pytest.FixtureRequest) -> None:
     """Triage, a restore, its rollback and a repair end with 0. The next scenario needs a new cluster."""
     lab = responder.lab
     for host in lab.nodes:

@@ -13,14 +13,14 @@ from tests.cluster.real import external_etcd, members, repairs, workloads
 from tests.cluster.real.api import namespace, unique
 from tests.cluster.real.judge import watches_end
 from tests.cluster.real.kubespray import sh
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
 from tests.lab.faults.kit import begins
+from tests.support.driver.real import RealDriver
 
 pytestmark = pytest.mark.real
 
 
-def taken_over(responder: RealResponder) -> None:
+def taken_over(responder: RealDriver) -> None:
     """A namespace is deleted. Triage's restore to the moment before is killed, and another machine ends it."""
     api, shop = responder.api, unique("shop")
     api.apply(namespace(shop))
@@ -28,7 +28,7 @@ def taken_over(responder: RealResponder) -> None:
         writer.wait_for(20)
         deletion = workloads.delete_namespace(api, shop)
         writer.wait_for(20)
-    plan = responder.triage("point-in-time")
+    plan = responder.plan_from_triage("point-in-time")
     assert "member://freshest?until=" in plan.read_text()
     (home := responder.home / "elsewhere").mkdir()
     other = replace(responder, home=home)
@@ -44,7 +44,7 @@ def taken_over(responder: RealResponder) -> None:
 
 
 @pytest.mark.external_etcd
-def test_external_etcd(responder: RealResponder) -> None:
+def test_external_etcd(responder: RealDriver) -> None:
     """A restore that is killed and resumed, then its rollback. No host has etcd's tools, and none are uploaded."""
     before = responder.left()
     early, late = responder.snapshot_between_writers()
@@ -77,7 +77,7 @@ def test_external_etcd(responder: RealResponder) -> None:
 
 
 @pytest.mark.external_etcd
-def test_replaced_external_member(responder: RealResponder) -> None:
+def test_replaced_external_member(responder: RealDriver) -> None:
     """A member's database is ruined. Triage's plan replaces it, and no API server is stopped for that."""
     lab, servers = responder.lab, "crictl ps -q --name kube-apiserver"
     responder.seen, before = responder.revision_shown(), [sh(lab, host, servers) for host in lab.api_hosts]
@@ -90,12 +90,12 @@ def test_replaced_external_member(responder: RealResponder) -> None:
 
 
 @pytest.mark.external_etcd
-def test_external_taken_over(responder: RealResponder) -> None:
+def test_external_taken_over(responder: RealDriver) -> None:
     taken_over(responder)
 
 
 @pytest.mark.nodes(1, workers=1)
-def test_renamed_manifests(responder: RealResponder) -> None:
+def test_renamed_manifests(responder: RealDriver) -> None:
     """A restore and its rollback, on hosts whose manifests have an installer's names."""
 
     def rename(old: str, new: str) -> None:

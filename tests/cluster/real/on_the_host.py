@@ -5,15 +5,15 @@ from __future__ import annotations
 import pytest
 
 from tests.cluster.real import shipped
-from tests.cluster.real.responder import RealResponder
 from tests.lab import console
 from tests.lab.console import BACKUPS, SUDO, USER, next_command, sh, type_in
+from tests.support.driver.real import RealDriver
 
 pytestmark = pytest.mark.real
 
 
 @pytest.mark.nodes(1)
-def test_on_the_host(responder: RealResponder) -> None:
+def test_on_the_host(responder: RealDriver) -> None:
     """No Python, no SSH key, a noexec /tmp, and sudo with a password. The newest of three backups is cut short."""
     lab, host = responder.lab, responder.lab.nodes[0].name
     console.add_user(lab, host)

@@ -10,8 +10,8 @@ import yaml
 
 from tests.cluster.real.api import Json, is_ready, pod, pod_spec, unique
 from tests.cluster.real.judge import eventually
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.workloads import job_is_complete, within
+from tests.support.driver.real import RealDriver
 
 pytestmark = pytest.mark.real
 WORK = 'echo "$JOB" >> "/out/$0"; while [ ! -e /out/finish ]; do sleep 0.2; done'
@@ -24,7 +24,7 @@ HOST_PROGRAMS = {"/usr": "/usr", "/lib": "/usr/lib", "/lib64": "/usr/lib64"}
 class Payroll:
     """A namespace with a Job, a CronJob and a volume. Each run of a Job appends one line to a file on the node."""
 
-    def __init__(self, responder: RealResponder) -> None:
+    def __init__(self, responder: RealDriver) -> None:
         self.lab, self.api = responder.lab, responder.api
         self.name = unique("payroll")
         self.node = self.lab.hosts[-1].name
@@ -111,7 +111,7 @@ class Payroll:
         self.api.delete("pv", self.name)
 
 
-def restore_after_rescue(responder: RealResponder, *, protect: bool) -> Payroll:
+def restore_after_rescue(responder: RealDriver, *, protect: bool) -> Payroll:
     payroll = Payroll(responder)
     payroll.start()
     responder.api.kubectl("delete", "pvc", "data", "-n", payroll.name, "--wait=false")
@@ -139,7 +139,7 @@ def wait_for_next_report(payroll: Payroll) -> None:
     eventually("the CronJob runs again", lambda: "" if set(payroll.read_lines("report")) - known else "no new Job", 180)
 
 
-def run_task(responder: RealResponder, about: str) -> None:
+def run_task(responder: RealDriver, about: str) -> None:
     """Type the command of the task that names this object, on its host."""
     tasks = json.loads(responder.runbook("report", "--output", "json").stdout)["follow_up"]
     (task,) = (task for task in tasks if f" {about}" in task["why"] and "restore has" in task["why"])
@@ -147,7 +147,7 @@ def run_task(responder: RealResponder, about: str) -> None:
 
 
 @pytest.mark.nodes(1)
-def test_protected(responder: RealResponder) -> None:
+def test_protected(responder: RealDriver) -> None:
     payroll = restore_after_rescue(responder, protect=True)
 
     wait_for_next_report(payroll)
@@ -167,7 +167,7 @@ def test_protected(responder: RealResponder) -> None:
 
 
 @pytest.mark.nodes(1)
-def test_unprotected(responder: RealResponder) -> None:
+def test_unprotected(responder: RealDriver) -> None:
     """With `protect: false`, the same story does the harm."""
     payroll = restore_after_rescue(responder, protect=False)
 

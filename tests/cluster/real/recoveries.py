@@ -14,17 +14,17 @@ import yaml
 from tests.cluster.real import members, workloads
 from tests.cluster.real.api import secret, unique
 from tests.cluster.real.judge import NOTES, eventually, kubelet_of_worker, watches_end
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
 from tests.lab.faults.kit import begins
-from tests.lab.kit import BUMP
+from tests.support.driver.real import RealDriver
+from tests.support.driver.witness import BUMP
 from tests.support.lab_follower import metric, running_follower
 
 pytestmark = pytest.mark.real
 NOT_COUNTED = ("/registry/leases/", "/registry/masterleases/", "/registry/peerserverleases/", "/registry/events/")
 
 
-def lose_two_members(responder: RealResponder, writer: Writer, second_damage: str) -> None:
+def lose_two_members(responder: RealDriver, writer: Writer, second_damage: str) -> None:
     """The second member fails, the writes go on, and the first is wiped. It starts alone, and looks the freshest."""
     lab, (first, second, third) = responder.lab, responder.lab.nodes
     before = members.status(lab, first)
@@ -53,14 +53,14 @@ def assert_nothing_lost(writer: Writer) -> None:
     NOTES.append(f"all {len(writer.acknowledged)} acknowledged writes are there")
 
 
-def wait_until_shipped(responder: RealResponder) -> None:
+def wait_until_shipped(responder: RealDriver) -> None:
     revision = responder.revision_shown()
     eventually(
         "the follower ships", lambda: "" if metric(responder, "revision") >= revision else f"not {revision}", 120
     )
 
 
-def write_followed_backup(responder: RealResponder) -> None:
+def write_followed_backup(responder: RealDriver) -> None:
     responder.store.mkdir(mode=0o700)
     responder.write_backup(
         tools={"upload": str(responder.tools())}, follow={"every": "2s"}, metrics=str(responder.home)
@@ -72,7 +72,7 @@ def free_address() -> str:
     return f"10.96.0.{20 + secrets.randbelow(230)}"
 
 
-def test_round_trip(responder: RealResponder) -> None:
+def test_round_trip(responder: RealDriver) -> None:
     """A client writes all the time. A restore is killed in its outage and resumed, and later it is rolled back."""
     before = responder.left()
     with Writer(responder.lab) as writer:
@@ -103,7 +103,7 @@ def test_round_trip(responder: RealResponder) -> None:
 
 @pytest.mark.never_restored
 @pytest.mark.parametrize("second", ["wiped", "ruined"])
-def test_wiped_rollback(responder: RealResponder, second: str) -> None:
+def test_wiped_rollback(responder: RealDriver, second: str) -> None:
     """A snapshot is restored over a wiped first node and one intact member. The rollback returns that member's data.
 
     The second member is down: wiped too, or with a ruined database and a log that lacks the last writes.
@@ -133,12 +133,12 @@ def test_wiped_rollback(responder: RealResponder, second: str) -> None:
 
 
 @pytest.mark.never_restored
-def test_survivor(responder: RealResponder) -> None:
+def test_survivor(responder: RealDriver) -> None:
     """Two members are wiped, and the first serves an empty cluster. Triage's plan restores the third's data."""
     with Writer(responder.lab, responder.lab.nodes[2]) as writer:
         writer.wait_for(40)
         lose_two_members(responder, writer, members.WIPE)
-    plan, kubelet = responder.triage("survivor"), kubelet_of_worker(responder.lab)
+    plan, kubelet = responder.plan_from_triage("survivor"), kubelet_of_worker(responder.lab)
     spec = yaml.safe_load(plan.read_text())["spec"]
     assert spec["snapshot"]["from"] == "member://freshest"
     with responder.outage("run"):
@@ -151,7 +151,7 @@ def test_survivor(responder: RealResponder) -> None:
 
 
 @pytest.mark.never_restored
-def test_wiped_first(responder: RealResponder) -> None:
+def test_wiped_first(responder: RealDriver) -> None:
     """Only the first node is wiped. It serves an empty cluster with its old IDs, and then meets the other members.
 
     Triage's commands replace it, and nothing is lost.
@@ -183,7 +183,7 @@ def test_wiped_first(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_point_in_time(responder: RealResponder) -> None:
+def test_point_in_time(responder: RealDriver) -> None:
     """A namespace is deleted. Later a Job completes and an account is revoked, and a client writes up to the outage."""
     lab, api, shop, office = responder.lab, responder.api, unique("shop"), unique("office")
     revoked = {"serviceaccount": "contractor", "rolebinding": "audit-access", "secret": "leaked-key"}
@@ -198,7 +198,7 @@ def test_point_in_time(responder: RealResponder) -> None:
         deletion = workloads.delete_namespace(api, shop)
         workloads.complete_job(lab, office, "payroll")
         api.kubectl("delete", "-n", office, *(f"{kind}/{name}" for kind, name in revoked.items()))
-        plan = responder.triage("point-in-time", "--snapshot", responder.snapshot)
+        plan = responder.plan_from_triage("point-in-time", "--snapshot", responder.snapshot)
         summary = responder.summary(plan)
         others = [
             key
@@ -224,7 +224,7 @@ def test_point_in_time(responder: RealResponder) -> None:
     assert "stocktaking" not in summary, "that Job is complete in the restored data too"
 
 
-def test_followed(responder: RealResponder) -> None:
+def test_followed(responder: RealDriver) -> None:
     """The follower outlives a restore. Then all disks are lost, and its log has the writes to the restored cluster."""
     write_followed_backup(responder)
     with running_follower(responder) as follower:
@@ -250,7 +250,7 @@ def test_followed(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_new_directory(responder: RealResponder) -> None:
+def test_new_directory(responder: RealDriver) -> None:
     """The real kubelet starts etcd on a new directory, the follower finds it, and a rollback returns to the old one."""
     before = responder.left()
     write_followed_backup(responder)
@@ -287,7 +287,7 @@ def test_new_directory(responder: RealResponder) -> None:
     assert responder.left() == before
 
 
-def test_extract(responder: RealResponder) -> None:
+def test_extract(responder: RealDriver) -> None:
     """A deleted namespace returns from the members' own data with kubectl: no snapshot, no outage, no other loss."""
     api, shop, address, back = responder.api, unique("shop"), free_address(), responder.home / "back.yaml"
     responder.init("member://freshest")

@@ -16,13 +16,13 @@ from tests.cluster.real.api import Api
 from tests.cluster.real.client import Client
 from tests.cluster.real.judge import NOTES
 from tests.cluster.real.recoveries import assert_nothing_lost
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
+from tests.support.driver.real import RealDriver
 
 pytestmark = pytest.mark.real
 
 
-def loop(responder: RealResponder) -> list[str]:
+def loop(responder: RealDriver) -> list[str]:
     """Run triage's plans until it recommends nothing, and return its ways."""
     ways: list[str] = []
     while len(ways) < 6:
@@ -40,7 +40,7 @@ def loop(responder: RealResponder) -> list[str]:
     return ways
 
 
-def assert_whole(responder: RealResponder, writer: Writer, member: Callable[[Host], str] = attrgetter("name")) -> None:
+def assert_whole(responder: RealDriver, writer: Writer, member: Callable[[Host], str] = attrgetter("name")) -> None:
     lab = responder.lab
     responder.judge("the repair")
     assert_nothing_lost(writer)
@@ -54,14 +54,14 @@ def assert_whole(responder: RealResponder, writer: Writer, member: Callable[[Hos
         responder.runbook("finish", run["run"], "--yes")
 
 
-def assert_a_control_plane(responder: RealResponder, host: Host) -> None:
+def assert_a_control_plane(responder: RealDriver, host: Host) -> None:
     """As after `kubeadm join`: the Node has its role, and the kubelet uses the certificate that it rotates."""
     labels = Api(responder.lab).get(f"/api/v1/nodes/{host.name}")["metadata"]["labels"]
     assert "node-role.kubernetes.io/control-plane" in labels
     assert "kubelet-client-current.pem" in responder.lab.exec(host.name, ["cat", "/etc/kubernetes/kubelet.conf"]).stdout
 
 
-def test_corrupt_member(responder: RealResponder) -> None:
+def test_corrupt_member(responder: RealDriver) -> None:
     """A member's database is ruined. It is replaced, and a client behind the load balancer keeps getting answers."""
     lab = responder.lab
     responder.seen = responder.revision_shown()
@@ -74,7 +74,7 @@ def test_corrupt_member(responder: RealResponder) -> None:
     assert_whole(responder, writer)
 
 
-def test_reset_host(responder: RealResponder) -> None:
+def test_reset_host(responder: RealDriver) -> None:
     """`kubeadm reset` on one host, which removes its member. The repair issues its files, and adds it."""
     lab, host = responder.lab, responder.lab.nodes[2]
     responder.seen = responder.revision_shown()
@@ -86,7 +86,7 @@ def test_reset_host(responder: RealResponder) -> None:
     assert_a_control_plane(responder, host)
 
 
-def test_later_kubeadm(responder: RealResponder) -> None:
+def test_later_kubeadm(responder: RealDriver) -> None:
     """A reset host has a later patch of kubeadm, whose certificate for the kubelets needs a binding that is missing.
 
     Only a cluster of 1.34.3 has such a patch here. On a newer one, the binding is deleted instead.
@@ -106,7 +106,7 @@ def test_later_kubeadm(responder: RealResponder) -> None:
     assert_whole(responder, writer)
 
 
-def test_phantom_voter(responder: RealResponder) -> None:
+def test_phantom_voter(responder: RealDriver) -> None:
     """A voter was added and never started. Then one host loses its files, so two of four voters have no quorum."""
     lab, host = responder.lab, responder.lab.nodes[2]
     with Writer(lab, lab.nodes[0]) as writer:
@@ -118,7 +118,7 @@ def test_phantom_voter(responder: RealResponder) -> None:
     assert_whole(responder, writer)
 
 
-def test_expired(responder: RealResponder) -> None:
+def test_expired(responder: RealDriver) -> None:
     """The certificates of all three hosts have expired, and their control planes have restarted since."""
     lab = responder.lab
     with Writer(lab) as writer:
@@ -130,7 +130,7 @@ def test_expired(responder: RealResponder) -> None:
     assert_whole(responder, writer)
 
 
-def put_old_data_back(responder: RealResponder) -> Writer:
+def put_old_data_back(responder: RealDriver) -> Writer:
     """Leave the only member stopped on a copy from before the writer's last writes. The newer data lies beside it."""
     lab, (host,) = responder.lab, responder.lab.nodes
     # A kubelet that starts beside an API server without etcd waits minutes for it.
@@ -145,7 +145,7 @@ def put_old_data_back(responder: RealResponder) -> Writer:
 
 
 @pytest.mark.nodes(1)
-def test_renewal_with_old_data(responder: RealResponder) -> None:
+def test_renewal_with_old_data(responder: RealDriver) -> None:
     """The renewal must not start the old data, or the newer writes would be another history."""
     writer = put_old_data_back(responder)
     members.expire(responder.lab, responder.lab.nodes[0])
@@ -153,7 +153,7 @@ def test_renewal_with_old_data(responder: RealResponder) -> None:
     assert_whole(responder, writer)
 
 
-def test_last_disk(responder: RealResponder) -> None:
+def test_last_disk(responder: RealDriver) -> None:
     """Two hosts lose all their files, and the third host's certificates have expired. It grows back to three."""
     lab, (*lost, last) = responder.lab, responder.lab.nodes
     with Writer(lab, last) as writer:

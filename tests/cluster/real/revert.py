@@ -12,10 +12,10 @@ from tests.cluster.real.api import unique
 from tests.cluster.real.judge import eventually
 from tests.cluster.real.large import compact
 from tests.cluster.real.recoveries import wait_until_shipped, write_followed_backup
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
 from tests.lab.faults.kit import begins
 from tests.support.bad_sync import Team
+from tests.support.driver.real import RealDriver
 from tests.support.lab_follower import running_follower
 from tests.support.ledger import Ledger
 
@@ -33,7 +33,7 @@ def mark_time() -> str:
     return f"{moment:%Y-%m-%dT%H:%M:%SZ}"
 
 
-def list_not_back(responder: RealResponder) -> set[str]:
+def list_not_back(responder: RealDriver) -> set[str]:
     return {name for line in responder.lines() for name in line.get("data", {}).get("not_back", ())}
 
 
@@ -45,7 +45,7 @@ def wait_for_rollouts(team: Team) -> None:
     eventually("the Deployments have rolled out", find_unfinished, 300)
 
 
-def test_revert(responder: RealResponder) -> None:
+def test_revert(responder: RealDriver) -> None:
     lab, api = responder.lab, responder.api
     write_followed_backup(responder)
     team = Team(api.kubectl, unique("team"), count=200).open()
@@ -90,7 +90,7 @@ def test_revert(responder: RealResponder) -> None:
     api.kubectl("delete", f"pv/{ledger.name}", f"crd/{ledger.books}")
 
 
-def refuse_immutable_object(responder: RealResponder, team: Team) -> None:
+def refuse_immutable_object(responder: RealDriver, team: Team) -> None:
     team.create_immutable("old")
     content, before = team.get(f"configmap/{EDITED}")["data"], responder.revision_shown()
     team.create_immutable("new")

@@ -11,16 +11,16 @@ import pytest
 from runbook.etcd_files import usage
 from tests.cluster.real import members
 from tests.cluster.real.recoveries import assert_nothing_lost
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.team import write_team_plan
 from tests.cluster.real.writer import Writer
 from tests.support import cluster_data
+from tests.support.driver.real import RealDriver
 
 pytestmark = pytest.mark.real
 FURNISHED = ("secrets/default/known", "configmaps/default/era", "deployments/default/kept")
 
 
-def test_safe_defaults(responder: RealResponder) -> None:
+def test_safe_defaults(responder: RealDriver) -> None:
     """Another cluster's snapshot is refused, a newer disk is kept, and the revision rises after a total loss."""
     responder.store.mkdir(mode=0o700)
     responder.write_backup(tools={"upload": str(responder.tools())})
@@ -32,7 +32,7 @@ def test_safe_defaults(responder: RealResponder) -> None:
     restore_after_a_total_loss(responder)
 
 
-def assert_installation_is_not_use(responder: RealResponder) -> None:
+def assert_installation_is_not_use(responder: RealDriver) -> None:
     """All that was created before the first object of a scenario is from kubeadm, Kubernetes or the pod network."""
     created = members.created(responder.lab)
     first_use = min(created[f"/registry/{name}"] for name in FURNISHED)
@@ -41,7 +41,7 @@ def assert_installation_is_not_use(responder: RealResponder) -> None:
     assert usage.find_objects_of_users(installed) == []
 
 
-def refuse_another_cluster(responder: RealResponder) -> None:
+def refuse_another_cluster(responder: RealDriver) -> None:
     foreign = responder.home / "staging.db"
     foreign.touch(mode=0o600)
     foreign.write_bytes(cluster_data.snapshot_of(cluster_data.real_cluster_keys()))
@@ -50,7 +50,7 @@ def refuse_another_cluster(responder: RealResponder) -> None:
     assert responder.api.get("/api/v1/namespaces/default/secrets/known")
 
 
-def keep_the_newer_disk(responder: RealResponder) -> None:
+def keep_the_newer_disk(responder: RealDriver) -> None:
     *others, survivor = responder.lab.nodes
     with Writer(responder.lab, survivor) as writer:
         writer.wait_for(10)
@@ -65,7 +65,7 @@ def keep_the_newer_disk(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def restore_after_a_total_loss(responder: RealResponder) -> None:
+def restore_after_a_total_loss(responder: RealDriver) -> None:
     """The backup is from before the last restore, and no journal shows that restore's bump."""
     responder.forget_runs()
     responder.seen = responder.revision_shown()
@@ -77,7 +77,7 @@ def restore_after_a_total_loss(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def run_until_refused(responder: RealResponder, *options: str | Path) -> dict[str, Any]:
+def run_until_refused(responder: RealDriver, *options: str | Path) -> dict[str, Any]:
     """Return the result of a run that a check refuses."""
     refusal = responder.runbook("run", responder.plan, "--yes", "--output=json", *options, code=3)
     result: dict[str, Any] = json.loads(refusal.stdout.splitlines()[-1])

@@ -11,9 +11,9 @@ from tests.cluster.real import encryption, members
 from tests.cluster.real.api import secret, unique
 from tests.cluster.real.judge import eventually
 from tests.cluster.real.power_cut import BOOTED_FOR
-from tests.cluster.real.responder import RealResponder, config
 from tests.cluster.real.workloads import within
 from tests.cluster.real.writer import Writer
+from tests.support.driver.real import RealDriver, config
 from tests.support.lost_pages import LOSE
 
 pytestmark = pytest.mark.real
@@ -24,7 +24,7 @@ tail -n 8 /var/log/pods/kube-system_etcd-*/etcd/*.log | cut -c -400
 
 
 @pytest.mark.nodes(1)
-def test_a_damaged_disk_is_salvaged(responder: RealResponder) -> None:
+def test_a_damaged_disk_is_salvaged(responder: RealDriver) -> None:
     lab, api, name = responder.lab, responder.api, unique("vault")
     (host,) = lab.nodes
     encryption.use_keys(lab, *encryption.keys(lab))

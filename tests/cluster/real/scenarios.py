@@ -18,15 +18,15 @@ from tests.cluster.real.judge import (
     watch_from,
     watches_end,
 )
-from tests.cluster.real.responder import RealResponder, config
 from tests.lab.faults.kit import begins
 from tests.lab.questions import QUESTIONS
+from tests.support.driver.real import RealDriver, config
 
 pytestmark = pytest.mark.real
 KILLED_AT = ["StopApiServers", "StopEtcd", "SwapData", "StartEtcd", "StartApiServers", "StartControllers"]
 
 
-def test_judge(responder: RealResponder) -> None:
+def test_judge(responder: RealDriver) -> None:
     """Those who judge see what they are there for: a silent watch, a frozen kube-proxy, a stopped kubelet."""
     first, worker = responder.lab.nodes[0], responder.lab.hosts[-1]
     now = responder.revision_shown()
@@ -56,7 +56,7 @@ def test_judge(responder: RealResponder) -> None:
     eventually("the worker works again", lambda: silent_nodes(responder.lab, responder.api, since))
 
 
-def test_plain(responder: RealResponder) -> None:
+def test_plain(responder: RealDriver) -> None:
     """From `init` to `finish`, with nothing in the way."""
     before = responder.left()
     responder.take_snapshot()
@@ -77,7 +77,7 @@ def test_plain(responder: RealResponder) -> None:
     assert responder.left() == before
 
 
-def test_rollback(responder: RealResponder) -> None:
+def test_rollback(responder: RealDriver) -> None:
     """Back to the old data after restored API servers have served: clients have seen revisions that are taken back."""
     before = responder.left()
     responder.take_snapshot()
@@ -97,7 +97,7 @@ def test_rollback(responder: RealResponder) -> None:
 
 
 @pytest.mark.parametrize("step", KILLED_AT)
-def test_killed(responder: RealResponder, step: str) -> None:
+def test_killed(responder: RealDriver, step: str) -> None:
     """The engine is killed in the middle of the outage, and the run is resumed."""
     responder.take_snapshot()
     responder.init()
@@ -110,7 +110,7 @@ def test_killed(responder: RealResponder, step: str) -> None:
 
 
 @pytest.mark.parametrize(("step", "consent"), [("StartEtcd", []), ("StartControllers", ["--discard-writes"])])
-def test_turned_back(responder: RealResponder, step: str, consent: list[str]) -> None:
+def test_turned_back(responder: RealDriver, step: str, consent: list[str]) -> None:
     """A rollback in the outage: before a client could see the restored data, and after the API servers showed it."""
     responder.take_snapshot()
     responder.init()
@@ -123,7 +123,7 @@ def test_turned_back(responder: RealResponder, step: str, consent: list[str]) ->
 
 
 @pytest.mark.nodes(1)
-def test_closed_terminal(responder: RealResponder) -> None:
+def test_closed_terminal(responder: RealDriver) -> None:
     """The responder's terminal closes in the outage, and the run completes without it."""
     responder.take_snapshot()
     responder.init()
@@ -134,7 +134,7 @@ def test_closed_terminal(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_cut(responder: RealResponder) -> None:
+def test_cut(responder: RealDriver) -> None:
     """The cable of one host is pulled in the middle of the outage: the run halts, and goes on once it is in again."""
     responder.take_snapshot()
     responder.init()
@@ -152,7 +152,7 @@ def test_cut(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_destroyed(responder: RealResponder) -> None:
+def test_destroyed(responder: RealDriver) -> None:
     """All etcd data is lost on all hosts; the plan is written from what is left.
 
     kubeadm's first node then starts an empty cluster, and its API server serves that.
@@ -167,7 +167,7 @@ def test_destroyed(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_without(responder: RealResponder) -> None:
+def test_without(responder: RealDriver) -> None:
     """One host is off during the run, and comes back to it."""
     responder.take_snapshot()
     responder.init()
@@ -183,7 +183,7 @@ def test_without(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_saved(responder: RealResponder) -> None:
+def test_saved(responder: RealDriver) -> None:
     """`snapshot save` from a member, encrypted into a store, and a restore of the newest verified one there."""
     before = responder.left()
     responder.api.apply(config("era", "kept"))
@@ -201,7 +201,7 @@ def test_saved(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_encrypted(responder: RealResponder) -> None:
+def test_encrypted(responder: RealDriver) -> None:
     """Secrets are encrypted at rest, and the key of the snapshot's time has been replaced and removed since."""
     old, new = encryption.keys(responder.lab)
     encryption.use_keys(responder.lab, old, new)
@@ -224,14 +224,14 @@ def test_encrypted(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_questions(responder: RealResponder) -> None:
+def test_questions(responder: RealDriver) -> None:
     """A real kubelet, runtime and API server do what the procedure relies on, as the lab's stand-ins do."""
     for question in QUESTIONS:
         question(responder.lab)
 
 
 @pytest.mark.nodes(1)
-def test_single(responder: RealResponder) -> None:
+def test_single(responder: RealDriver) -> None:
     """A control plane of one node, without a worker."""
     responder.take_snapshot()
     responder.init()

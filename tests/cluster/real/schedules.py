@@ -23,10 +23,10 @@ from tests.cluster.real.api import Api, Json, namespace, unique
 from tests.cluster.real.building import etcd_image
 from tests.cluster.real.judge import NOTES, eventually
 from tests.cluster.real.lab import USER
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
 from tests.integration.stores import signing
 from tests.integration.stores.servers import BUCKET, S3
+from tests.support.driver.real import RealDriver
 
 pytestmark = pytest.mark.real
 KEYS = "/etc/runbook/keys"
@@ -58,7 +58,7 @@ class LabS3(S3):
 
 
 @pytest.fixture
-def s3(responder: RealResponder, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabS3]:
+def s3(responder: RealDriver, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabS3]:
     server = LabS3(responder.home)
     responder.lab.in_operator(server.start)
     try:
@@ -71,7 +71,7 @@ def s3(responder: RealResponder, monkeypatch: pytest.MonkeyPatch) -> Iterator[La
 
 
 @pytest.fixture
-def space(responder: RealResponder, s3: LabS3) -> Iterator[str]:
+def space(responder: RealDriver, s3: LabS3) -> Iterator[str]:
     """A namespace whose Secret `store` has the store's credentials. Its pods' logs are printed at the end."""
     name = unique("runbook")
     responder.api.apply(namespace(name), entries(name, "store", s3.variables))
@@ -96,7 +96,7 @@ def document(file: Path, kind: str, spec: Json) -> Path:
     return file
 
 
-def load_image(responder: RealResponder, *hosts: Host) -> None:
+def load_image(responder: RealDriver, *hosts: Host) -> None:
     image = shipped.image()
 
     def load(host: Host) -> None:
@@ -113,7 +113,7 @@ def soon() -> str:
     return f"{(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=90)).minute} * * * *"
 
 
-def apply_rendered(responder: RealResponder, *command: str | Path) -> None:
+def apply_rendered(responder: RealDriver, *command: str | Path) -> None:
     responder.api.kubectl("apply", "--warnings-as-errors", "-f", "-", input=responder.runbook(*command).stdout)
 
 
@@ -132,7 +132,7 @@ def ended_job(api: Api, space: str, cronjob: str, within: float) -> tuple[str, J
     return ends()[0]
 
 
-def report(responder: RealResponder, s3: LabS3, prefix: str, signed: Signed) -> dict[str, tuple[str, list[str]]]:
+def report(responder: RealDriver, s3: LabS3, prefix: str, signed: Signed) -> dict[str, tuple[str, list[str]]]:
     """By cluster, the state that the evidence in the store proves, and what failed."""
     store = s3.store(prefix)
     options = ("--endpoint", store["endpoint"], "--region", store["region"], "--allowed-signers", signed.allowed)
@@ -140,7 +140,7 @@ def report(responder: RealResponder, s3: LabS3, prefix: str, signed: Signed) -> 
     return {row["cluster"]: (row["state"], row["newest"]["failed"]) for row in rows}
 
 
-def restore_from(responder: RealResponder, s3: LabS3, choice: str, prefix: str = "test", **snapshot: object) -> None:
+def restore_from(responder: RealDriver, s3: LabS3, choice: str, prefix: str = "test", **snapshot: object) -> None:
     responder.init("member://freshest", identity=responder.identity)
     plan, store = yaml.safe_load(responder.plan.read_text()), s3.store(prefix)
     plan["spec"]["snapshot"] |= {"from": f"{store.pop('url')}?{choice}", "store": store, **snapshot}
@@ -149,7 +149,7 @@ def restore_from(responder: RealResponder, s3: LabS3, choice: str, prefix: str =
         responder.runbook("run", responder.plan, "--yes")
 
 
-def test_cronjob(responder: RealResponder, s3: LabS3, space: str) -> None:
+def test_cronjob(responder: RealDriver, s3: LabS3, space: str) -> None:
     """The backup CronJob stores a snapshot, the drill's CronJob proves it, and a restore uses it."""
     load_image(responder, *responder.lab.hosts)
     pod = {"namespace": space, "image": shipped.IMAGE, "secret": "store"}
@@ -182,7 +182,7 @@ def test_cronjob(responder: RealResponder, s3: LabS3, space: str) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_fleet(responder: RealResponder, s3: LabS3, space: str) -> None:
+def test_fleet(responder: RealDriver, s3: LabS3, space: str) -> None:
     """The Indexed Job drills signed backups. Two bad ones fail alone, and an evicted pod is retried."""
     api, signed, pods = responder.api, Signed(responder.home / "keys"), f"/api/v1/namespaces/{space}/pods"
     load_image(responder, responder.lab.hosts[-1])
@@ -251,7 +251,7 @@ def test_fleet(responder: RealResponder, s3: LabS3, space: str) -> None:
     NOTES.append(f"indexes {status['completedIndexes']} are complete, and {status['failedIndexes']} have failed")
 
 
-def damage(responder: RealResponder, s3: LabS3, key: str) -> None:
+def damage(responder: RealDriver, s3: LabS3, key: str) -> None:
     """Change one bit of an object."""
     data = bytearray(responder.lab.in_operator(lambda: signing.s3(s3.port, s3.keys, "GET", f"/{BUCKET}/{key}")))
     data[len(data) // 2] ^= 1
@@ -263,7 +263,7 @@ class Machine:
 
     METRICS = "/var/lib/textfiles"
 
-    def __init__(self, responder: RealResponder) -> None:
+    def __init__(self, responder: RealDriver) -> None:
         self.lab, self.name = responder.lab, responder.lab.hosts[-1].name
         self.units: list[str] = []
 
@@ -314,7 +314,7 @@ class Machine:
 
 
 @pytest.fixture
-def machine(responder: RealResponder, s3: LabS3) -> Iterator[Machine]:
+def machine(responder: RealDriver, s3: LabS3) -> Iterator[Machine]:
     found = Machine(responder)
     found.run("useradd", "--system", "--home-dir", "/var/lib/runbook", "--shell", "/usr/sbin/nologin", "runbook")
     found.run("install", "-d", "-o", "runbook", found.METRICS)
@@ -332,12 +332,12 @@ def machine(responder: RealResponder, s3: LabS3) -> Iterator[Machine]:
     found.run("userdel", "runbook")
 
 
-def test_timers(responder: RealResponder, s3: LabS3, machine: Machine) -> None:
+def test_timers(responder: RealDriver, s3: LabS3, machine: Machine) -> None:
     rendered_units(responder, s3, machine)
     printed_commands(responder, s3, machine)
 
 
-def rendered_units(responder: RealResponder, s3: LabS3, machine: Machine) -> None:
+def rendered_units(responder: RealDriver, s3: LabS3, machine: Machine) -> None:
     """Timers save and drill, and the follower's service survives SIGKILL. Then a restore uses the signed log."""
     lab, signed, tools = responder.lab, Signed(responder.home / "keys"), "/opt/etcd"
     for name in toolchain.ETCD:
@@ -381,7 +381,7 @@ def rendered_units(responder: RealResponder, s3: LabS3, machine: Machine) -> Non
     responder.runbook("finish", "--yes")
 
 
-def printed_commands(responder: RealResponder, s3: LabS3, machine: Machine) -> None:
+def printed_commands(responder: RealDriver, s3: LabS3, machine: Machine) -> None:
     """A user runs the script of `schedule -o` thrice, with RHEL's secure_path. Only the units write to the store."""
     lab, store, metrics = responder.lab, s3.store("printed"), f"{HOME}/metrics"
     machine.put(RHEL, b'Defaults secure_path="/sbin:/bin:/usr/sbin:/usr/bin"\n', "440", "root")

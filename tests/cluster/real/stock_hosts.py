@@ -17,8 +17,8 @@ from runbook.lab.layout import Host
 from tests.cluster.real.building import ensure
 from tests.cluster.real.cluster import is_serving
 from tests.cluster.real.judge import eventually, kubelet_of_worker
-from tests.cluster.real.responder import RealResponder
 from tests.lab.newcomer import HOSTS, newcomer
+from tests.support.driver.real import RealDriver
 from tests.support.etcd_settings import CONFIG, into_config_file, into_variables
 
 pytestmark = pytest.mark.real
@@ -39,7 +39,7 @@ def left_traces(lab: Lab) -> list[str]:
     return [sh(lab, host, TRACES) for host in lab.nodes]
 
 
-def assert_previews_find_the_tools(responder: RealResponder, *options: str | Path) -> None:
+def assert_previews_find_the_tools(responder: RealDriver, *options: str | Path) -> None:
     """Type what the README says, and edit nothing. No check minds the tools, and no host is changed."""
     before = left_traces(responder.lab)
     responder.runbook("init", *responder.hosts(), "--snapshot", responder.snapshot, "-o", responder.plan, *options)
@@ -47,7 +47,7 @@ def assert_previews_find_the_tools(responder: RealResponder, *options: str | Pat
     assert left_traces(responder.lab) == before
 
 
-def test_stock(responder: RealResponder) -> None:
+def test_stock(responder: RealDriver) -> None:
     """No host has etcdctl or etcdutl. A backup, a drill and the restore of a dead cluster use those of the image.
 
     The responder has only an SSH configuration, and types only `init` and `run`.
@@ -79,7 +79,7 @@ def test_stock(responder: RealResponder) -> None:
     assert responder.left() == before
 
 
-def test_new_user(responder: RealResponder) -> None:
+def test_new_user(responder: RealDriver) -> None:
     """All data is destroyed. A responder with only an SSH configuration types `triage`, and runs its plan."""
     early, late = responder.snapshot_between_writers()
     responder.destroy()
@@ -94,7 +94,7 @@ def test_new_user(responder: RealResponder) -> None:
         user.runbook("finish", "--yes")
 
 
-def test_kubelet_errors(responder: RealResponder) -> None:
+def test_kubelet_errors(responder: RealDriver) -> None:
     """One kubelet has a flag that it does not know, and another refuses a manifest. Triage quotes both logs."""
     lab, (_, second, third) = responder.lab, responder.lab.nodes
     files = {second: "/var/lib/kubelet/kubeadm-flags.env", third: "/etc/kubernetes/manifests/kube-scheduler.yaml"}
@@ -114,7 +114,7 @@ def test_kubelet_errors(responder: RealResponder) -> None:
     assert "couldn't parse as pod" in why
 
 
-def test_idle(responder: RealResponder) -> None:
+def test_idle(responder: RealDriver) -> None:
     """Nobody uses the cluster. All that it writes by itself is a heartbeat, and none of that counts as lost."""
     lab = responder.lab
 
@@ -169,7 +169,7 @@ def without_crictl(lab: Lab) -> Iterator[None]:
             sh(lab, host, "touch /usr/bin/crictl && mount --bind /run/crictl /usr/bin/crictl && umount /run/crictl")
 
 
-def test_customised(responder: RealResponder) -> None:
+def test_customised(responder: RealDriver) -> None:
     """One etcd has a configuration file, one has variables, an API server has one address, and no host has crictl."""
     lab, (first, second, third) = responder.lab, responder.lab.nodes
     uploads = responder.home / "uploads"

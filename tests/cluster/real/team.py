@@ -13,8 +13,8 @@ import yaml
 from tests.cluster.real import members
 from tests.cluster.real.judge import NOTES, eventually
 from tests.cluster.real.recoveries import assert_nothing_lost, wait_until_shipped, write_followed_backup
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
+from tests.support.driver.real import RealDriver
 from tests.support.lab_follower import running_follower
 
 pytestmark = pytest.mark.real
@@ -23,7 +23,7 @@ CLEARLY = timedelta(seconds=10)
 STEP = {"name": "tell the team", "at": "before-controllers", "run": "echo told >> steps.log"}
 
 
-def test_team(responder: RealResponder) -> None:
+def test_team(responder: RealDriver) -> None:
     """Both moments that `snapshot list` prints are restored. Then all disks are lost, and triage takes the plan."""
     write_followed_backup(responder)
     write_team_plan(responder)
@@ -68,7 +68,7 @@ def test_team(responder: RealResponder) -> None:
     responder.runbook("finish", "--yes")
 
 
-def write_team_plan(responder: RealResponder) -> None:
+def write_team_plan(responder: RealDriver) -> None:
     """`init` writes it from the backup plan. It gets a step, and what a person has in the environment."""
     responder.runbook("init", "--snapshot", responder.backup, "-o", responder.plan)
     plan = yaml.safe_load(responder.plan.read_text())
@@ -86,18 +86,18 @@ def write_for_a_while(writer: Writer) -> None:
     eventually("the writes go on", lambda: "" if writer.sent_after(later) else "not yet")
 
 
-def restorable(responder: RealResponder) -> dict[str, str]:
+def restorable(responder: RealDriver) -> dict[str, str]:
     """The moments that the daily job prints. It must pass."""
     done = responder.runbook("snapshot", "list", responder.plan, "--max-age", "10m", "--output=json")
     moments: dict[str, str] = json.loads(done.stdout)["restorable"]
     return moments
 
 
-def source_until(responder: RealResponder, moment: str) -> str:
+def source_until(responder: RealDriver, moment: str) -> str:
     return f"file://{responder.store}?latest&until={moment}"
 
 
-def assert_restored_until(responder: RealResponder, writer: Writer, moment: datetime, gone_after: datetime) -> None:
+def assert_restored_until(responder: RealDriver, writer: Writer, moment: datetime, gone_after: datetime) -> None:
     before, after = writer.acknowledged_before(moment - CLEARLY), writer.sent_after(gone_after)
     assert before
     assert after
@@ -109,7 +109,7 @@ def assert_restored_until(responder: RealResponder, writer: Writer, moment: date
     NOTES.append(f"the last write that is back was acknowledged {(end - moment).total_seconds():+.1f} s from {moment}")
 
 
-def follow_triage(responder: RealResponder) -> None:
+def follow_triage(responder: RealDriver) -> None:
     """Type the commands that triage prints for the team's plan, and answer the prompt of `run`."""
     screen = responder.runbook("triage", responder.plan).stdout
     lines = screen.partition("\nNext:\n")[2].splitlines()

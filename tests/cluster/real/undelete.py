@@ -9,8 +9,8 @@ import pytest
 from tests.cluster.real import encryption, workloads
 from tests.cluster.real.api import is_ready, unique
 from tests.cluster.real.judge import eventually, new_pods
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
+from tests.support.driver.real import RealDriver
 from tests.support.ledger import Ledger
 
 pytestmark = pytest.mark.real
@@ -23,7 +23,7 @@ def not_running(ledger: Ledger) -> str:
     return "" if ready == ["db", "web", "web"] else f"ready are {ready}"
 
 
-def test_a_namespace_is_undeleted(responder: RealResponder) -> None:
+def test_a_namespace_is_undeleted(responder: RealDriver) -> None:
     lab, api = responder.lab, responder.api
     encryption.use_keys(lab, *encryption.keys(lab))
     new_pods(lab, api)  # API servers refuse much in their first seconds

@@ -18,9 +18,9 @@ from tests.cluster.real.census import census, differences
 from tests.cluster.real.judge import eventually
 from tests.cluster.real.lab import NAME
 from tests.cluster.real.quick_api import QuickApi
-from tests.cluster.real.responder import RUN, RealResponder
 from tests.cluster.real.tenants import GROUP, Tenant, definition
 from tests.support import seeds
+from tests.support.driver.real import RUN, RealDriver
 
 pytestmark = pytest.mark.real
 Census = dict[str, list[Json]]
@@ -50,9 +50,9 @@ def api() -> Iterator[QuickApi]:
 
 
 @pytest.fixture
-def responder(api: QuickApi, tmp_path: Path) -> Iterator[RealResponder]:
+def responder(api: QuickApi, tmp_path: Path) -> Iterator[RealDriver]:
     """Any cluster that is up will do. Nobody waits for the end of a tenant."""
-    made = RealResponder(api.lab, tmp_path)
+    made = RealDriver(api.lab, tmp_path)
     try:
         yield made
         if made.lab.exec("m1", ["test", "-e", f"{RUN}.lock"]).returncode == 0:
@@ -84,7 +84,7 @@ def at_rest(tenant: Tenant) -> tuple[Census, set[str]]:
     return taken[-1], former
 
 
-def diagnose(responder: RealResponder, tenant: Tenant) -> None:
+def diagnose(responder: RealDriver, tenant: Tenant) -> None:
     """Print and store what the end of the tenant takes away."""
     print(f"RUNBOOK_SEED={seeds.SEED}; the journals, before.json and after.json are in {responder.home}")
     for run in responder.home.glob("state/runs/*"):
@@ -114,7 +114,7 @@ def deletion(tenant: Tenant) -> list[str]:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_seeded_undelete(responder: RealResponder, api: QuickApi, seed: int) -> None:
+def test_seeded_undelete(responder: RealDriver, api: QuickApi, seed: int) -> None:
     tenant = Tenant(api, unique(f"seed{seed}"), seeds.random_for(f"undelete {seed}"), seed)
     print(f"{tenant.name} has {[one.name for one in tenant.workloads]}")
     with contextlib.ExitStack() as on_failure:
@@ -124,7 +124,7 @@ def test_seeded_undelete(responder: RealResponder, api: QuickApi, seed: int) -> 
         on_failure.pop_all()
 
 
-def delete_and_undelete(responder: RealResponder, tenant: Tenant) -> None:
+def delete_and_undelete(responder: RealDriver, tenant: Tenant) -> None:
     lab, chance = responder.lab, tenant.chance
     before, former = at_rest(tenant)
     (responder.home / "before.json").write_text(json.dumps(before, indent=1))

@@ -12,11 +12,11 @@ from tests.cluster.real import kubespray, layouts, members, repairs, schedules
 from tests.cluster.real.api import Api
 from tests.cluster.real.judge import eventually, servers_not_ready, watches_end
 from tests.cluster.real.kubespray import UNITS, sh, write
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.schedules import machine, s3  # noqa: F401 - fixtures
 from tests.cluster.real.writer import Writer
 from tests.lab.faults.kit import begins
-from tests.lab.kit import BUMP
+from tests.support.driver.real import RealDriver
+from tests.support.driver.witness import BUMP
 from tests.support.expiry import EXPIRE
 from tests.support.remedies import type_remedy
 from tests.support.units import DEBIAN
@@ -26,13 +26,13 @@ pytestmark = [pytest.mark.real, pytest.mark.etcd_units]
 EVENTS = "systemctl show -p InvocationID etcd-events"
 
 
-def left(responder: RealResponder) -> tuple[dict[str, str], list[str]]:
+def left(responder: RealDriver) -> tuple[dict[str, str], list[str]]:
     """What a run could leave behind, in the units too."""
     look = f"find {UNITS} | sort; sha256sum {UNITS}/etcd.service /etc/etcd.env; systemctl show -p DropInPaths etcd"
     return responder.left(), [sh(responder.lab, host, look) for host in responder.lab.nodes]
 
 
-def prepared(responder: RealResponder) -> tuple[Writer, Writer]:
+def prepared(responder: RealDriver) -> tuple[Writer, Writer]:
     """Write a plan. Return the writers before and after its snapshot."""
     early, late = responder.snapshot_between_writers()
     responder.runbook("init", *responder.hosts(), "--snapshot", responder.snapshot, "-o", responder.plan)
@@ -40,7 +40,7 @@ def prepared(responder: RealResponder) -> tuple[Writer, Writer]:
     return early, late
 
 
-def roll_back(responder: RealResponder, early: Writer, late: Writer) -> None:
+def roll_back(responder: RealDriver, early: Writer, late: Writer) -> None:
     assert (responder.era(), early.stored(), late.stored()) == ("kept", early.acknowledged, {})
     with responder.outage("rollback"):
         responder.runbook("rollback", "--discard-writes")
@@ -49,7 +49,7 @@ def roll_back(responder: RealResponder, early: Writer, late: Writer) -> None:
     responder.runbook("finish", "--yes")
 
 
-def test_unit_syntax(responder: RealResponder) -> None:
+def test_unit_syntax(responder: RealDriver) -> None:
     """Systemd starts each text of the unit tests with the arguments and variables that they expect."""
     host = responder.lab.nodes[0]
     sh(responder.lab, host, "mkdir -p /opt/probe; cp /usr/bin/yes /opt/probe/etcd")
@@ -78,7 +78,7 @@ def test_unit_syntax(responder: RealResponder) -> None:
         )
 
 
-def test_kubespray(responder: RealResponder) -> None:
+def test_kubespray(responder: RealDriver) -> None:
     """A restore is killed. A colleague starts etcd, and a host reboots. It is resumed, then rolled back."""
     lab, before = responder.lab, left(responder)
     first, second, third = lab.nodes
@@ -104,7 +104,7 @@ def test_kubespray(responder: RealResponder) -> None:
     assert (left(responder), sh(lab, first, EVENTS)) == (before, events)
 
 
-def test_turning_back_with_units(responder: RealResponder) -> None:
+def test_turning_back_with_units(responder: RealDriver) -> None:
     """A changed setting halts the run. A rollback in the outage does not start a member that was stopped."""
     lab, before = responder.lab, left(responder)
     first, _, third = lab.nodes
@@ -126,11 +126,11 @@ def test_turning_back_with_units(responder: RealResponder) -> None:
     assert left(responder) == before
 
 
-def test_units_timers(responder: RealResponder, s3, machine) -> None:  # noqa: F811
+def test_units_timers(responder: RealDriver, s3, machine) -> None:  # noqa: F811
     schedules.rendered_units(responder, s3, machine)
 
 
-def test_replaced_unit(responder: RealResponder) -> None:
+def test_replaced_unit(responder: RealDriver) -> None:
     """One member's database is ruined. Later a member is stopped, with force-new-cluster. Triage mends both."""
     lab, (first, second, third) = responder.lab, responder.lab.nodes
     responder.seen, events = responder.revision_shown(), sh(lab, second, EVENTS)
@@ -146,7 +146,7 @@ def test_replaced_unit(responder: RealResponder) -> None:
     sh(lab, third, "sed -i /FORCE_NEW_CLUSTER=false/d /etc/etcd.env")
 
 
-def test_expired_beside_units(responder: RealResponder) -> None:
+def test_expired_beside_units(responder: RealDriver) -> None:
     """On all hosts, the certificates of etcd, of the control plane and of the kubelet have expired."""
     lab = responder.lab
     with Writer(lab) as writer:
@@ -161,11 +161,11 @@ def test_expired_beside_units(responder: RealResponder) -> None:
     repairs.assert_whole(responder, writer, kubespray.member)
 
 
-def test_units_taken_over(responder: RealResponder) -> None:
+def test_units_taken_over(responder: RealDriver) -> None:
     layouts.taken_over(responder)
 
 
-def test_control_plane_units(responder: RealResponder) -> None:
+def test_control_plane_units(responder: RealDriver) -> None:
     """The API servers and the controllers are units too."""
     kubespray.control_plane_as_units(responder.lab)
     eventually("the API servers answer", lambda: servers_not_ready(responder.lab))
@@ -179,7 +179,7 @@ def test_control_plane_units(responder: RealResponder) -> None:
     assert left(responder) == before
 
 
-def test_repaired_control_plane_units(responder: RealResponder) -> None:
+def test_repaired_control_plane_units(responder: RealDriver) -> None:
     """On that control plane, a member loses its data, and an API server is stopped."""
     lab, (first, *others) = responder.lab, responder.lab.nodes
     if sh(lab, first, "ls /etc/kubernetes/manifests"):
@@ -196,7 +196,7 @@ def test_repaired_control_plane_units(responder: RealResponder) -> None:
     repairs.assert_whole(responder, writer, kubespray.member)
 
 
-def test_surviving_unit(responder: RealResponder) -> None:
+def test_surviving_unit(responder: RealDriver) -> None:
     """Two hosts are lost. The third member's own data is restored, with every acknowledged write."""
     lab, (first, *lost) = responder.lab, responder.lab.nodes
     with Writer(lab, first) as writer:
@@ -217,7 +217,7 @@ def test_surviving_unit(responder: RealResponder) -> None:
     assert writer.stored_on(first) == writer.acknowledged
 
 
-def test_member_beside_a_worker(responder: RealResponder) -> None:
+def test_member_beside_a_worker(responder: RealDriver) -> None:
     """Two control planes and three members. The third host is off when the plan is written, and catches up later."""
     lab, (*planes, third) = responder.lab, responder.lab.nodes
     sh(lab, third, "rm /etc/kubernetes/manifests/* /etc/kubernetes/admin.conf; pkill -KILL kube-apiserver")
@@ -244,7 +244,7 @@ def test_member_beside_a_worker(responder: RealResponder) -> None:
 
 
 @pytest.mark.nodes(1)
-def test_package_without_tls(responder: RealResponder, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_package_without_tls(responder: RealDriver, monkeypatch: pytest.MonkeyPatch) -> None:
     """One member as Debian's package runs it: as another user, on its default URLs. Then etcd's data is lost."""
     lab, (host,) = responder.lab, responder.lab.nodes
     kubespray.control_plane_as_units(lab)
@@ -264,14 +264,16 @@ def test_package_without_tls(responder: RealResponder, monkeypatch: pytest.Monke
     responder.runbook("snapshot", "follow", responder.backup, "--once")
     sh(lab, host, "systemctl stop etcd; rm -r /var/lib/etcd/default/member")
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(responder.identity))
-    responder.runbook("run", responder.triage("snapshot", "--snapshot", f"file://{responder.store}?latest"), "--yes")
+    responder.runbook(
+        "run", responder.plan_from_triage("snapshot", "--snapshot", f"file://{responder.store}?latest"), "--yes"
+    )
     assert writer.stored() == writer.acknowledged
     responder.runbook("finish", "--yes")
     lab.crash(host.name)  # the next scenario needs a new cluster
 
 
 @pytest.mark.nodes(1)
-def test_own_user_with_log_inside(responder: RealResponder) -> None:
+def test_own_user_with_log_inside(responder: RealDriver) -> None:
     """A plan by hand for `User=etcd`, with the log in the data directory, is killed, resumed and rolled back."""
     lab = responder.lab
     (host,) = lab.nodes

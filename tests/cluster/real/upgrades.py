@@ -17,9 +17,9 @@ from tests.cluster.real.api import secret
 from tests.cluster.real.building import etcd_image
 from tests.cluster.real.judge import eventually, servers_not_ready, silent_controllers
 from tests.cluster.real.outages.outage import PODS_RUN, WORDS
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
 from tests.lab.repairkit import MANIFESTS, plan
+from tests.support.driver.real import RealDriver
 
 pytestmark = [pytest.mark.real, pytest.mark.nodes(1)]
 BEFORE, PATCHES = "/srv/manifests-before", "/srv/patches"
@@ -31,18 +31,18 @@ KEYS = {
 }
 
 
-def sh(responder: RealResponder, script: str) -> str:
+def sh(responder: RealDriver, script: str) -> str:
     done = responder.lab.exec("m1", ["sh", "-ec", f"{WORDS}\n{script}"], timeout=900)
     assert done.returncode == 0, (script, done.stdout[-3000:], done.stderr[-3000:])
     return done.stdout
 
 
-def until(responder: RealResponder, script: str) -> None:
+def until(responder: RealDriver, script: str) -> None:
     argv = ["sh", "-ec", f"{WORDS}\n{script}"]
     eventually(script, lambda: "not yet" if responder.lab.exec("m1", argv).returncode else "", 420, 2)
 
 
-def settle(responder: RealResponder) -> None:
+def settle(responder: RealDriver) -> None:
     eventually("the API server is ready", lambda: servers_not_ready(responder.lab), 300, 2)
     until(responder, PODS_RUN)
     now = datetime.datetime.now(datetime.UTC)
@@ -50,7 +50,7 @@ def settle(responder: RealResponder) -> None:
 
 
 @pytest.fixture
-def writer(responder: RealResponder, monkeypatch: pytest.MonkeyPatch) -> Iterator[Writer]:
+def writer(responder: RealDriver, monkeypatch: pytest.MonkeyPatch) -> Iterator[Writer]:
     """Afterwards, a plan that a person would write brings the first manifests back, also after a failure."""
     monkeypatch.setenv("COLUMNS", "80")
     if encryption.FLAG not in sh(responder, f"cat {encryption.MANIFEST}"):
@@ -72,12 +72,12 @@ def writer(responder: RealResponder, monkeypatch: pytest.MonkeyPatch) -> Iterato
     assert not found.lost()
 
 
-def patch(responder: RealResponder, component: str, values: dict[str, object]) -> None:
+def patch(responder: RealDriver, component: str, values: dict[str, object]) -> None:
     operations = json.dumps([{"op": "add", "path": path, "value": value} for path, value in values.items()])
     sh(responder, f"echo '{operations}' > {PATCHES}/{component}+json.json")
 
 
-def upgrade_killed_after(responder: RealResponder, component: str) -> str:
+def upgrade_killed_after(responder: RealDriver, component: str) -> str:
     """End kubeadm while it waits for that component's new pod. Return its command, once that pod has started."""
     version = responder.lab.spec["kubernetes"]
     minor, _, number = version.rpartition(".")
@@ -107,7 +107,7 @@ def upgrade_killed_after(responder: RealResponder, component: str) -> str:
     return command
 
 
-def triage(responder: RealResponder, recommended: str, *named: str) -> str:
+def triage(responder: RealDriver, recommended: str, *named: str) -> str:
     """Return the plan of the revert. The last screen must have these words."""
     plans = responder.home / "plans"
     screen = " ".join(
@@ -119,7 +119,7 @@ def triage(responder: RealResponder, recommended: str, *named: str) -> str:
     return str(plans / "revert-manifests.yaml")
 
 
-def assert_healthy(responder: RealResponder, writer: Writer) -> None:
+def assert_healthy(responder: RealDriver, writer: Writer) -> None:
     settle(responder)
     writer.wait_for(5)
     assert not writer.lost()
@@ -130,7 +130,7 @@ def assert_healthy(responder: RealResponder, writer: Writer) -> None:
 
 
 @pytest.mark.parametrize("component", COMPONENTS)
-def test_killed_upgrade(responder: RealResponder, writer: Writer, component: str) -> None:
+def test_killed_upgrade(responder: RealDriver, writer: Writer, component: str) -> None:
     """An etcd that works is not reverted, so the advice after it is to repeat the upgrade."""
     patch(responder, API_SERVER, KEYS)
     command = upgrade_killed_after(responder, component)
@@ -147,7 +147,7 @@ def test_killed_upgrade(responder: RealResponder, writer: Writer, component: str
     assert_healthy(responder, writer)
 
 
-def test_upgrade_drops_the_keys(responder: RealResponder, writer: Writer) -> None:
+def test_upgrade_drops_the_keys(responder: RealDriver, writer: Writer) -> None:
     """An upgrade drops a flag that was added by hand, so the new API server cannot read the Secrets."""
     upgrade_killed_after(responder, API_SERVER)
     until(responder, "logs kube-apiserver 'unable to transform|identity transformer'")
@@ -155,7 +155,7 @@ def test_upgrade_drops_the_keys(responder: RealResponder, writer: Writer) -> Non
     assert_healthy(responder, writer)
 
 
-def test_typo_is_reverted(responder: RealResponder, writer: Writer) -> None:
+def test_typo_is_reverted(responder: RealDriver, writer: Writer) -> None:
     """etcd.yaml is no YAML any more, and the API server keeps running without its etcd."""
     sh(responder, "cp manifests/etcd.yaml /root/etcd.yaml.bak; echo ' - oops: [' >> manifests/etcd.yaml")
     sh(responder, "systemctl restart kubelet; end etcd")

@@ -12,13 +12,13 @@ from tests.cluster.real import customs, members
 from tests.cluster.real.cluster import is_serving
 from tests.cluster.real.judge import NOTES, eventually, servers_not_ready
 from tests.cluster.real.repairs import assert_whole, loop
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
+from tests.support.driver.real import RealDriver
 
 pytestmark = [pytest.mark.real, pytest.mark.never_restored]
 
 
-def list_only_itself(responder: RealResponder) -> None:
+def list_only_itself(responder: RealDriver) -> None:
     """Give the first node the etcd.yaml of `kubeadm init` or `upgrade` again, if a replacement has changed it."""
     lab, first, file = responder.lab, responder.lab.nodes[0], f"{customs.MANIFESTS}/etcd.yaml"
     alone = f"--initial-cluster={first.name}=https://{first.ip}:2380"
@@ -29,7 +29,7 @@ def list_only_itself(responder: RealResponder) -> None:
     eventually("the API servers are ready", lambda: servers_not_ready(lab))
 
 
-def start_empty(responder: RealResponder) -> None:
+def start_empty(responder: RealDriver) -> None:
     """Wipe the first node, whose manifest lists only itself, and wait until it leads a cluster of its own."""
     lab, first = responder.lab, responder.lab.nodes[0]
     members.kill(lab, first, members.WIPE)
@@ -37,7 +37,7 @@ def start_empty(responder: RealResponder) -> None:
     assert "/registry/secrets/default/known" not in members.created(lab)
 
 
-def follow(responder: RealResponder, *triage: str) -> list[str]:
+def follow(responder: RealDriver, *triage: str) -> list[str]:
     """Type triage, then the commands of its way, until it recommends nothing. Return the ways."""
     ways: list[str] = []
     while len(ways) < 5:
@@ -58,7 +58,7 @@ def follow(responder: RealResponder, *triage: str) -> list[str]:
     return ways
 
 
-def test_one_host_named(responder: RealResponder) -> None:
+def test_one_host_named(responder: RealDriver) -> None:
     """The first node is wiped. The responder names only that host, and an old snapshot."""
     lab, (first, second, third) = responder.lab, responder.lab.nodes
     customs.customise(lab)
@@ -81,7 +81,7 @@ def test_one_host_named(responder: RealResponder) -> None:
     assert_whole(responder, writer)
 
 
-def test_fenced_first(responder: RealResponder) -> None:
+def test_fenced_first(responder: RealDriver) -> None:
     """Two disks are wiped, and the third host's certificates have expired. The first run ends the empty cluster."""
     lab, (first, second, third) = responder.lab, responder.lab.nodes
     customs.customise(lab)
@@ -114,7 +114,7 @@ def test_fenced_first(responder: RealResponder) -> None:
     assert_whole(responder, before)
 
 
-def let_the_admin_in(responder: RealResponder) -> None:
+def let_the_admin_in(responder: RealDriver) -> None:
     """Restart the API server on the empty etcd, and give the writer its rights there, which kubeadm had bound."""
     lab, first = responder.lab, responder.lab.nodes[0]
     lab.exec(first.name, ["sh", "-c", members.KILL.replace("^etcd$", "^kube-apiserver$")], check=True)

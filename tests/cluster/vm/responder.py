@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import datetime
 import json
-import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -14,7 +13,7 @@ import yaml
 from tests.cluster.real.api import deployment, secret
 from tests.cluster.real.judge import eventually, judge, watch_from, wrong_replicas
 from tests.cluster.real.lab import USER
-from tests.cluster.real.responder import RealResponder, config
+from tests.support.driver.real import RealDriver, config
 
 PATIENCE = 600.0
 """Seconds that an emulated cluster gets for anything that the test waits for."""
@@ -28,11 +27,10 @@ find /var/lib/etcd -type f -printf '%h/* %u:%g %m %Z\n'
 
 
 @dataclass
-class VmResponder(RealResponder):
+class VmResponder(RealDriver):
     """It uploads no tools, so runbook has to take etcdctl and etcdutl from etcd's image."""
 
-    def runbook(self, *args: str | Path, **options: Any) -> subprocess.CompletedProcess[str]:
-        return super().runbook(*args, **{"timeout": 3 * PATIENCE} | options)
+    time_limit = 3 * PATIENCE
 
     def hosts(self) -> list[str | Path]:
         hosts = [word for host in self.lab.hosts for word in ("--host", f"{USER}@{host.ip}")]

@@ -10,11 +10,11 @@ import pytest
 
 from tests.cluster.real.judge import eventually, servers_not_ready
 from tests.cluster.real.lab import wait
-from tests.cluster.real.responder import config
 from tests.cluster.real.writer import Writer
 from tests.cluster.vm.cluster import create_cluster
 from tests.cluster.vm.machines import Machines
 from tests.cluster.vm.responder import PATIENCE, VmResponder
+from tests.support.driver.real import config
 
 pytestmark = [pytest.mark.vm, pytest.mark.timeout(7200)]
 HALTED = 4

@@ -48,11 +48,6 @@ class Responder(Row):
         launcher = [release.python(), "-I", "-c", KILLED, release.journal_module, json.dumps(line)]
         self.typed([*launcher, *words], -signal.SIGKILL)
 
-    def logins(self):
-        """Return the options that name all nodes."""
-        hosts = [f"--host=root@{node.ip}" for node in self.lab.nodes]
-        return [*hosts, f"--identity-file={self.lab.identity}", f"--known-hosts-file={self.lab.known_hosts}"]
-
     def init(self, release, snapshot, *words):
         """Let a release write the plan of a restore."""
         self.released(release, "init", *self.logins(), f"--snapshot={snapshot}", *words, "-o", self.plan, "--force")
@@ -91,7 +86,3 @@ class Responder(Row):
         self.released(release, "run", self.plan, "--yes", "--pause-at", "before-outage", code=4)
         source.unlink()
         self.released(release, "rollback")
-
-    def document(self, *words, code=0):
-        """Return what a command of today's program prints for programs."""
-        return json.loads(self.runbook(*words, "--output", "json", code=code).stdout)

@@ -11,7 +11,7 @@ from runbook.demo import shell
 from runbook.demo.cluster import running_cluster
 from runbook.demo.desk import RUNBOOK
 from runbook.demo.story import KILLED_IN, PREFIX
-from tests.lab.conftest import eventually
+from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), pytest.mark.costly]
 MARK = b"members_removed"

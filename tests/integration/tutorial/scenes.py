@@ -6,9 +6,10 @@ from pathlib import Path
 
 from tests.integration.tutorial.page import INTERRUPTED
 from tests.lab import addresses
-from tests.lab.conftest import eventually
 from tests.lab.faults.triage import damage
-from tests.lab.kit import LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import takes_writes
+from tests.support.patience import eventually
 
 K3S = Path(__file__).parents[2] / "support/samples/k3s"
 
@@ -90,7 +91,7 @@ def lost_hosts(reader):
 
 def split_brain(reader):
     _do(reader, "settle m3", "stop m3", "restore-alone m3", "start m3")
-    damage.takes_writes(LabResponder(reader.lab, reader.home), "m3")
+    takes_writes(LabDriver(reader.lab, reader.home), "m3")
     shop(reader)
 
 
@@ -101,13 +102,13 @@ def expired(reader):
 def bad_edit(reader):
     reader.lab.exec("m1", ["cp", "-p", "/etc/kubernetes/manifests/etcd.yaml", "/root/etcd.yaml.bak"], check=True)
     _do(reader, "stop m1", "wrong-flag m1", "start m1")
-    damage.logged(LabResponder(reader.lab, reader.home), "m1", "snapshot-cuont")
+    damage.logged(LabDriver(reader.lab, reader.home), "m1", "snapshot-cuont")
 
 
 def new_address(reader):
     addresses.move(reader.lab, m1="10.0.1.20")
     shutil.copy(reader.lab.known_hosts, reader.home / ".ssh")
-    damage.logged(LabResponder(reader.lab, reader.home), "m1", "cannot assign requested address")
+    damage.logged(LabDriver(reader.lab, reader.home), "m1", "cannot assign requested address")
 
 
 def damaged_database(reader):
@@ -130,7 +131,7 @@ def _ruin(reader, hosts):
 
 
 def _do(reader, *lines):
-    damage.do(LabResponder(reader.lab, reader.home), *lines)
+    damage.do(LabDriver(reader.lab, reader.home), *lines)
 
 
 def _versions(reader):

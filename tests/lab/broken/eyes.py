@@ -19,7 +19,7 @@ from runbook.lab.guest.jsonhttp import Client
 from runbook.lab.health import api_client, etcd_context
 from runbook.lab.layout import Host
 from tests.lab.broken.judge import State, Write
-from tests.lab.faults.triage.damage import NAMESPACE
+from tests.support.driver.witness import NAMESPACE
 
 MARK = b"era"
 """A key that every cluster with our data has."""

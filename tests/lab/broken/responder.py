@@ -17,9 +17,11 @@ from runbook.survey.causes.data import RENAMED
 from runbook.triage.decision import RESTORES
 from tests.lab.broken.generator import Fault
 from tests.lab.broken.judge import Command, Loss
-from tests.lab.conftest import SSHD_LISTENS, eventually
-from tests.lab.faults.triage.damage import NAMESPACE, do
-from tests.lab.faults.triage.kit import Responder
+from tests.lab.conftest import SSHD_LISTENS
+from tests.lab.faults.triage.damage import do
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import NAMESPACE
+from tests.support.patience import eventually
 
 Json = dict[str, Any]
 ROUNDS = 12
@@ -38,7 +40,7 @@ SECOND_LOOK = 12.0
 class Loop:
     """``physical`` and ``mistakes`` are the faults that are still to be ended by hand. A mistake has one host."""
 
-    responder: Responder
+    responder: LabDriver
     physical: list[Fault]
     mistakes: list[Fault]
     backup: str

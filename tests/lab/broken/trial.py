@@ -16,9 +16,9 @@ from tests.lab.broken.generator import LAYOUTS, Incident, incident
 from tests.lab.broken.judge import Outcome, Verdict, Write, judge
 from tests.lab.broken.responder import Loop
 from tests.lab.faults.triage.damage import do
-from tests.lab.faults.triage.kit import Responder
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import furnished
+from tests.support.driver.lab import LabDriver
 from tests.support.patience import scale_seconds
 from tests.support.waits import set_waits
 
@@ -35,7 +35,7 @@ def trial(seed: int, home: Path, limit: float = 600) -> tuple[Verdict, dict[str,
             # The lab's kubelet notices a manifest at once.
             set_waits(patch, first_notice=3600.0)
             lab = Lab.up(name, nodes=case.nodes, disk=DISK, wait=scale_seconds(180), **LAYOUTS[case.layout])
-            seen, story = _play(case, Responder(lab, home), limit)
+            seen, story = _play(case, LabDriver(lab, home), limit)
     finally:
         Lab(name).down()
     commands = [f"{one.words} {one.ended - one.began:.0f} s" for one in seen.commands]
@@ -47,7 +47,7 @@ def trial(seed: int, home: Path, limit: float = 600) -> tuple[Verdict, dict[str,
     }
 
 
-def _play(case: Incident, responder: Responder, limit: float) -> tuple[Outcome, list[str]]:
+def _play(case: Incident, responder: LabDriver, limit: float) -> tuple[Outcome, list[str]]:
     lab = enlarged(responder.lab)
     lab.fill(objects=40)
     furnished(responder)
@@ -77,7 +77,7 @@ def _play(case: Incident, responder: Responder, limit: float) -> tuple[Outcome, 
     return Outcome(hosts, before, after, recommended, *seen, api_hosts=api_hosts, refused=loop.refused), loop.story
 
 
-def _backup(case: Incident, responder: Responder) -> str:
+def _backup(case: Incident, responder: LabDriver) -> str:
     """Return what the responder names with ``--snapshot``."""
     if not case.backup:
         return ""

@@ -10,8 +10,9 @@ from pathlib import Path
 
 from runbook.lab.health import is_port_open
 from runbook.runs.journal import Line
-from tests.lab.conftest import eventually
-from tests.lab.kit import BUMP, LabResponder
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import BUMP
+from tests.support.patience import eventually
 
 
 def begins(step: str, host: str = "") -> Callable[[Line], bool]:
@@ -30,7 +31,7 @@ def reaches(step: str, state: str) -> Callable[[Line], bool]:
 
 
 @dataclass
-class Row(LabResponder):
+class Row(LabDriver):
     """One row: a snapshot was taken, data written since, and a plan lies ready."""
 
     snapshot_revision: int = 0

@@ -10,11 +10,12 @@ from itertools import takewhile
 import pytest
 
 from runbook.checks.preflight.members import ADD_MEMBER
-from tests.lab.conftest import eventually
 from tests.lab.faults.conftest import Fresh
 from tests.lab.faults.kit import Row, reaches
-from tests.lab.kit import BUMP, mentions
+from tests.lab.kit import mentions
+from tests.support.driver.witness import BUMP
 from tests.support.login_environments import LOGIN
+from tests.support.patience import eventually
 
 DATA = "/var/lib/etcd"
 WAL = "/var/lib/etcd-wal/wal"

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from tests.lab.faults.kit import Row, begins, reaches
-from tests.lab.kit import BUMP
+from tests.support.driver.witness import BUMP
 from tests.support.errors import next_steps
 
 API_SERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from tests.lab.conftest import eventually
 from tests.lab.meddler import hands
 from tests.lab.meddler.cases import Interference, InvocationMode, Moment, Operation, Opportunity
 from tests.lab.meddler.scene import Scene
+from tests.support.patience import eventually
 
 
 def meddle(scene: Scene) -> None:

@@ -15,9 +15,8 @@ from runbook.lab.fill import connect_etcd
 from runbook.lab.guest.etcdkv import b64, range_end
 from runbook.lab.health import api_client
 from runbook.lab.layout import Host
-from tests.lab.conftest import eventually
 from tests.lab.meddler.record import ClientView, Served
-from tests.support.patience import scale_seconds
+from tests.support.patience import eventually, scale_seconds
 
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 KEYS = b"/registry/configmaps/default/"

@@ -9,8 +9,8 @@ from pathlib import Path
 from runbook.base.shell import load
 from runbook.lab import Lab
 from runbook.lab.layout import Host
-from tests.lab.conftest import CONTROL_PLANE, SSHD_LISTENS, eventually
-from tests.support.patience import scale_seconds
+from tests.lab.conftest import CONTROL_PLANE, SSHD_LISTENS
+from tests.support.patience import eventually, scale_seconds
 
 SCRIPT = load(__file__, "hands")
 ETCD, API_SERVER = "etcd", "kube-apiserver"

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from tests.lab.kit import BUMP
 from tests.lab.meddler.cases import STOPPED, Case, Interference, Operation, Opportunity
 from tests.lab.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Record, Write
+from tests.support.driver.witness import BUMP
 
 ON_A_RUN = ("run", "resume", "rollback")
 SAYS_DOWN = re.compile(r"\bAPI (is|stays) down")

@@ -29,7 +29,6 @@ from runbook.operate.snapshots.store_selection import select_snapshot
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore
-from tests.lab.conftest import eventually
 from tests.support import wal
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namespace_json
 from tests.support.drills import Drills
@@ -37,6 +36,7 @@ from tests.support.following import LocalMember, Site
 from tests.support.local_copies import with_copies
 from tests.support.members import Member, cluster
 from tests.support.mounts import unmounted_here
+from tests.support.patience import eventually
 from tests.support.store import PUBLIC
 from tests.support.workload import Workload
 from tests.unit.triage import sketches

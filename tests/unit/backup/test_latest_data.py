@@ -4,10 +4,10 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from tests.lab.conftest import eventually
 from tests.support.drills import Drills
 from tests.support.following import Site
 from tests.support.members import cluster
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.slow
 KEY = "/registry/configmaps/shop/a"

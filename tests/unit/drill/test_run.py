@@ -24,11 +24,11 @@ from runbook.drill import level_data
 from runbook.drill.metrics import METRICS
 from runbook.drill.sandbox import PREFIX, sandbox
 from runbook.lab.guest.jsonhttp import Client
-from tests.lab.conftest import eventually
 from tests.support import cron_backups, k3s
 from tests.support.drill_tools import tools
 from tests.support.drills import DATA, Drills, source
 from tests.support.mounts import unmounted_here
+from tests.support.patience import eventually
 from tests.support.series import EVERY
 from tests.support.snapshot_file import snapshot
 from tests.support.store import IDENTITY, PUBLIC, SAMPLE

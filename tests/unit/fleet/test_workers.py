@@ -13,9 +13,9 @@ import pytest
 
 from runbook.drill.record import Json
 from runbook.drill.sandbox import RUNBOOK
-from tests.lab.conftest import eventually
 from tests.support.drills import DATA, Drills
 from tests.support.fleets import inventory
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.slow
 

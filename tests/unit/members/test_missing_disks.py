@@ -15,8 +15,8 @@ from runbook.lab.guest.kernel import started_at
 from runbook.members.followed.restoring import find_bases
 from runbook.stores.base import NO_DIRECTORY, StoreTrouble
 from runbook.stores.files import LocalStore
-from tests.lab.conftest import eventually
 from tests.support.mounts import unmounted_here
+from tests.support.patience import eventually
 from tests.support.store import SAMPLE
 
 

@@ -24,10 +24,10 @@ from runbook.triage import orphan_logs
 from runbook.triage.disk_copies import CopyOffer
 from runbook.triage.report import TriageReport
 from runbook.triage.ways.replace_member import find_members_to_replace
-from tests.lab.conftest import eventually
 from tests.support import members as real
 from tests.support.built_snapshots import read_built_keys
 from tests.support.forced_survivor import force_the_third, overtake_the_third
+from tests.support.patience import eventually
 from tests.support.real_member_triage import CONFIG, judge_members, stop
 from tests.support.series import EVERY
 from tests.unit.triage.sketches import cluster, decide, situation

@@ -9,8 +9,8 @@ import pytest
 
 from tests.cluster.real.judge import NOTES
 from tests.cluster.real.outages.outage import Outage, caused, outages
-from tests.cluster.real.responder import RealResponder
 from tests.cluster.real.writer import Writer
+from tests.support.driver.real import RealDriver
 
 pytestmark = pytest.mark.real
 RESTORES = ("survivor", "point-in-time", "snapshot")
@@ -18,7 +18,7 @@ CASES = [pytest.param(one, id=one.name, marks=pytest.mark.nodes(one.nodes)) for 
 
 
 @pytest.mark.parametrize("outage", CASES)
-def test_outage(responder: RealResponder, outage: Outage, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_outage(responder: RealDriver, outage: Outage, monkeypatch: pytest.MonkeyPatch) -> None:
     """A worker is named only if the fault is on it."""
     monkeypatch.setenv("COLUMNS", "80")
     lab, plans = responder.lab, responder.home / "plans"
@@ -45,7 +45,7 @@ def test_outage(responder: RealResponder, outage: Outage, monkeypatch: pytest.Mo
 
 @pytest.mark.parametrize("writers", [0, 8], ids=["idle", "loaded"])
 @pytest.mark.parametrize("nodes", [pytest.param(count, marks=pytest.mark.nodes(count)) for count in (3, 1)])
-def test_good_day(responder: RealResponder, nodes: int, writers: int) -> None:
+def test_good_day(responder: RealDriver, nodes: int, writers: int) -> None:
     with contextlib.ExitStack() as load:
         for _ in range(writers):
             load.enter_context(Writer(responder.lab))

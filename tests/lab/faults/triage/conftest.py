@@ -11,9 +11,10 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.faults.triage.damage import NAMESPACE
-from tests.lab.faults.triage.kit import Responder, Up
+from tests.lab.faults.triage.kit import Up
 from tests.lab.kit import enlarged
+from tests.support.driver.lab import LabDriver
+from tests.support.driver.witness import NAMESPACE
 
 
 @pytest.fixture
@@ -24,8 +25,8 @@ def up(tmp_path: Path) -> Iterator[Up]:
     """
     name = f"triage{os.getpid()}"
 
-    def boot(*, small: bool = False, **options: Any) -> Responder:
-        responder = Responder(Lab.up(name, wait=180, **options), tmp_path)
+    def boot(*, small: bool = False, **options: Any) -> LabDriver:
+        responder = LabDriver(Lab.up(name, wait=180, **options), tmp_path)
         if not small:
             enlarged(responder.lab)
         responder.lab.fill()

@@ -2,8 +2,8 @@
 
 import json
 
-from tests.lab.conftest import eventually
 from tests.lab.faults.triage.damage import do
+from tests.support.patience import eventually
 from tests.support.triage_reports import SCHEMA
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"

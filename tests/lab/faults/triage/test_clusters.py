@@ -23,9 +23,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.lab.conftest import eventually
 from tests.lab.faults.triage.damage import do
 from tests.lab.faults.triage.kit import Up
+from tests.support.patience import eventually
 
 TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())
 

@@ -6,16 +6,17 @@ import pytest
 
 from runbook.lab.handle import WAL_DIR
 from tests.lab.faults.triage.damage import do
-from tests.lab.faults.triage.kit import Responder, Up
+from tests.lab.faults.triage.kit import Up
+from tests.support.driver.lab import LabDriver
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 
 
-def on(responder: Responder, line: str) -> None:
+def on(responder: LabDriver, line: str) -> None:
     responder.lab.exec("m1", ["sh", "-c", line], check=True)
 
 
-def follow(responder: Responder, way: str) -> dict:
+def follow(responder: LabDriver, way: str) -> dict:
     found = responder.triage("-o", "plans")
     assert found["recommended"] == way
     responder.follow(found["ways"][way])

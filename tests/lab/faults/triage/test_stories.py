@@ -13,10 +13,11 @@ import pytest
 
 from runbook.lab.fill import connect_etcd
 from runbook.lab.handle import WAL_DIR
-from tests.lab.conftest import eventually
-from tests.lab.faults.triage.damage import do, logged, takes_writes
+from tests.lab.faults.triage.damage import do, logged
 from tests.lab.faults.triage.kit import Up
+from tests.support.driver.witness import takes_writes
 from tests.support.lab_recovery import kill_etcd
+from tests.support.patience import eventually
 
 
 def test_two_disks_destroyed_and_the_third_killed_during_writes(up: Up) -> None:

@@ -1,10 +1,9 @@
-"""A responder at the real cluster: the command line as typed, and what every cluster has running."""
+"""The driver's back end for the real cluster, with the workloads that every such cluster has running."""
 
 from __future__ import annotations
 
 import contextlib
 import datetime
-import functools
 import json
 import os
 import re
@@ -28,17 +27,20 @@ from tests.cluster.real.building import lab_tools
 from tests.cluster.real.client import Client
 from tests.cluster.real.judge import eventually, judge, no_compacted_loop, watch_from, wrong_replicas
 from tests.cluster.real.writer import Writer
-from tests.support.lab_backups import BackupResponder
+from tests.support.driver.lab import LabDriver
 
 RUN = "/var/lib/etcd-runbook"
 
 
 @dataclass
-class RealResponder(BackupResponder):
+class RealDriver(LabDriver):
     """`figures` are the seconds that the table shows.
 
     Of the last outage, `seen` is the revision that clients had seen before it, and `over` when it ended.
     """
+
+    is_in_lab_network = True  # a store is there too
+    echoes = True
 
     figures: dict[str, float] = field(default_factory=dict)
     seen: int = 0
@@ -51,18 +53,6 @@ class RealResponder(BackupResponder):
     @property
     def api(self) -> Api:
         return Api(self.lab)
-
-    def popen(self, *args: str | Path, cwd: Path | None = None) -> subprocess.Popen[str]:
-        """In the operator's network, where a store is too."""
-        return self.lab.in_operator(functools.partial(super().popen, *args, cwd=cwd))
-
-    def runbook(self, *args: str | Path, **options: Any) -> subprocess.CompletedProcess[str]:
-        """Also prints the command and its output, which pytest shows if the scenario fails."""
-        begun = time.monotonic()
-        done = super().runbook(*args, **options)
-        print("$ runbook", *args, f"# exit {done.returncode} after {time.monotonic() - begun:.0f} s")
-        print(done.stderr, done.stdout, sep="")
-        return done
 
     def paste(self, command: str) -> None:
         """Run a line that runbook printed, in a shell. It must succeed."""
@@ -142,7 +132,7 @@ class RealResponder(BackupResponder):
         assert report["recommended"] == ("nothing" if way == "point-in-time" else way)
         return next(each for each in report["ways"] if each["id"] == way)
 
-    def triage(self, way: str, *options: str | Path) -> Path:
+    def plan_from_triage(self, way: str, *options: str | Path) -> Path:
         """The plan that triage writes for that way."""
         return Path(self.recommended(way, *options)["plan"])
 

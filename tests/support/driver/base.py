@@ -1,0 +1,83 @@
+"""What the driver does with every back end: type a command, check how it ends, and read the journal."""
+
+from __future__ import annotations
+
+import functools
+import json
+import shutil
+import subprocess
+import time
+from abc import ABC, abstractmethod
+from pathlib import Path
+from typing import Any
+
+from runbook.runs.journal import Line, read
+from tests.support.errors import next_steps
+from tests.support.events import check_events
+
+
+class CommandOutput(subprocess.CompletedProcess[str]):
+    """What a command printed, and its exit code."""
+
+    @property
+    def next(self) -> list[str]:
+        """The commands that it says to type next, with their notes."""
+        return next_steps(self.stderr or self.stdout)
+
+
+@functools.lru_cache(maxsize=1)
+def _journal(path: Path, _content: bytes) -> list[Line]:
+    """Tests look at the journal every few milliseconds. Verifying it each time would take a whole core."""
+    return read(path)[0]
+
+
+class Driver(ABC):
+    """A person who types commands. ``home`` has their files, and runbook's state directory."""
+
+    home: Path
+    echoes = False
+    """Whether each command and its output are printed. pytest shows them if the test fails."""
+
+    @abstractmethod
+    def execute(self, *args: str | Path, **options: Any) -> CommandOutput:
+        """Run ``runbook ARGS`` to its end, and judge nothing."""
+
+    def runbook(self, *args: str | Path, code: int | None = 0, **options: Any) -> CommandOutput:
+        """Type ``runbook ARGS``. Fail unless it exits with ``code``; None allows any."""
+        begun = time.monotonic()
+        done = self.execute(*args, **options)
+        if self.echoes:
+            print("$ runbook", *args, f"# exit {done.returncode} after {time.monotonic() - begun:.0f} s")
+            print(done.stderr, done.stdout, sep="")
+        require_ending(done, code)
+        return done
+
+    def document(self, *args: str | Path, code: int | None = 0) -> Any:
+        """Type a command with ``--output json``, and return the one document that it prints."""
+        return json.loads(self.runbook(*args, "--output", "json", code=code).stdout)
+
+    def status(self) -> dict[str, Any]:
+        """Return what ``runbook status`` says about the newest run."""
+        return self.document("status", self.lines()[0]["run"])
+
+    def lines(self) -> list[Line]:
+        """The newest run's journal, as far as it is written."""
+        found = sorted((self.home / "state/runs").glob("*/journal.jsonl"), key=lambda p: p.stat().st_mtime)
+        return list(_journal(found[-1], found[-1].read_bytes())) if found else []
+
+    def forget_runs(self) -> None:
+        """Remove the finished runs, so that `lines` has nothing until the next run starts."""
+        shutil.rmtree(self.home / "state/runs", ignore_errors=True)
+
+    def blocker(self, check: str, fact: str) -> Line:
+        """The finding of this check that names the fact and blocked the newest run; fails where there is none."""
+        blocking = [line for line in self.lines() if line.get("severity") == "blocks"]
+        found = [line for line in blocking if line["check"] == check and fact in line["saw"]]
+        assert found, blocking
+        return found[-1]
+
+
+def require_ending(done: CommandOutput, code: int | None) -> None:
+    """Fail if the exit code is another one, or if the command printed events that the schema does not allow."""
+    assert code in (None, done.returncode), f"{done.args}: exit {done.returncode}\n{done.stdout}\n{done.stderr}"
+    check_events(done.args, done.stdout)
