@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.faults.kit import Row, begins
+from tests.lab.faults.kit import Row
 from tests.support.driver.witness import BUMP
+from tests.support.journal_commands import begins
 from tests.support.patience import scale_seconds
 
 pytestmark = pytest.mark.lab

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 import yaml
 
-from tests.lab.faults.kit import begins
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import on
 from tests.support import cluster_data
 from tests.support.cron_backups import at_revision, write
 from tests.support.driver.lab import LabDriver
+from tests.support.journal_commands import begins
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 DESTROY = "systemctl stop kubelet; crictl ps -q | xargs -r crictl stop --timeout 0; rm -r /var/lib/etcd/member"

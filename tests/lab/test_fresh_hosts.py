@@ -12,10 +12,10 @@ import pytest
 import yaml
 
 from runbook.backup import metrics
-from tests.lab.faults.kit import begins
 from tests.lab.repairkit import LEFT, MANIFESTS
 from tests.support.admission_webhooks import FAILURE, SUSPEND, webhook
 from tests.support.driver.lab import LabDriver
+from tests.support.journal_commands import begins
 from tests.support.kubeadm_host import pod
 
 pytestmark = pytest.mark.lab

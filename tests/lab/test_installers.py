@@ -12,8 +12,8 @@ import yaml
 
 from runbook.lab import Lab
 from tests.lab.conftest import NAME
-from tests.lab.faults.kit import begins
 from tests.lab.repairkit import on
+from tests.support.journal_commands import begins
 from tests.support.lab_operator import Operator
 from tests.support.patience import eventually
 

@@ -14,12 +14,12 @@ import yaml
 
 from runbook.lab import Lab
 from tests.lab.conftest import NAME
-from tests.lab.faults.kit import begins
 from tests.lab.faults.triage.damage import expire
 from tests.lab.kit import enlarged
 from tests.lab.moments import RESUMED, ROLLED_BACK, Moments
 from tests.lab.repairkit import on, writing
 from tests.support.driver.witness import BUMP, NAMESPACE, takes_writes
+from tests.support.journal_commands import begins
 from tests.support.lab_operator import Operator
 from tests.support.patience import eventually
 

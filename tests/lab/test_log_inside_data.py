@@ -4,9 +4,9 @@ import json
 
 import pytest
 
-from tests.lab.faults.kit import begins
 from tests.lab.repairkit import members, on
 from tests.support.driver.lab import LabDriver
+from tests.support.journal_commands import begins
 from tests.support.remedies import type_remedy
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.faults.kit import begins
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
+from tests.support.journal_commands import begins
 
 pytestmark = pytest.mark.lab
 

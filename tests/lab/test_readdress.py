@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from tests.lab.addresses import move
-from tests.lab.faults.kit import begins
 from tests.lab.repairkit import LEFT, furnished, members, on, plan, writing
 from tests.support.driver.lab import LabDriver
+from tests.support.journal_commands import begins
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 FILES = "find /etc/kubernetes /etc/hosts -type f -exec cksum {} + | sort"

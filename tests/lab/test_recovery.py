@@ -41,8 +41,9 @@ def create(responder: LabDriver, key: str) -> None:
 
 
 @pytest.mark.every_series
-@pytest.mark.in_ci(first=True)
-def test_a_deleted_namespace_comes_back(responder: LabDriver, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_killed_restore_to_a_point_in_time_leaves_no_copy_and_shows_no_value(
+    responder: LabDriver, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     (scratch := tmp_path / "scratch").mkdir()
     monkeypatch.setenv("TMPDIR", str(scratch))
     responder.lab.snapshot(responder.snapshot)

@@ -1,4 +1,4 @@
-"""Whole runs on the lab, typed as a responder types them: restored, killed anywhere, resumed, rolled back, finished."""
+"""Restores on the lab that meet a signal, a lost host or an unusual plan. The usual ones are in `stories/`."""
 
 from __future__ import annotations
 
@@ -11,82 +11,15 @@ from pathlib import Path
 import pytest
 
 from runbook.guidance import explanation
-from runbook.guidance.preconditions import NoWork
 from runbook.lab import Lab
-from runbook.runs.journal import Line
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
-from tests.support.journal_commands import begins, ends
+from tests.support.journal_commands import begins, ends, reaches
 
 pytestmark = pytest.mark.lab
 
 
-@pytest.mark.every_series
-@pytest.mark.in_ci(first=True)
-def test_a_whole_run_and_its_finish(responder: LabDriver) -> None:
-    before = responder.tree()
-    responder.write_plan()
-    revision = responder.take_snapshot()
-    digest = responder.runbook("preview", responder.plan).stdout.splitlines()[-1].removeprefix("digest: ")
-    began = time.monotonic()
-    done = responder.runbook("run", responder.plan, "--approve", digest)
-    took = time.monotonic() - began
-    assert "complete" in done.stdout
-    responder.assert_restored(revision + BUMP)
-    status = responder.status()
-    assert status["state"] == "complete"
-    assert 0 < status["outage_seconds"] < took
-    assert set(status["hosts"]) == {"m1", "m2", "m3"}
-    assert any("finish" in command for command in status["next"])
-    again = responder.runbook("resume", status["run"])
-    assert NoWork.COMPLETE in again.stdout
-    for host in ("m1", "m2", "m3"):  # what the old cluster said last, which the kubelet has deleted
-        logs = f"/var/lib/etcd-runbook/{status['run']}/logs"
-        for log, says in (("kube-apiserver", "serving on port"), ("etcd", '"level":"info"')):
-            responder.lab.exec(host, ["sh", "-c", f"grep -qh -- '{says}' {logs}/{log}.*.log"], check=True)
-    responder.runbook("finish", status["run"], code=2)  # nobody there to confirm
-    responder.runbook("finish", status["run"], "--yes")
-    assert responder.tree() == before
-    responder.runbook("rollback", status["run"], "--discard-writes", code=2)
-    responder.assert_restored(revision + BUMP)
-
-
-def reaches(step: str, state: str) -> Callable[[Line], bool]:
-    return lambda line: line["event"] == "step" and line["step"] == step and line["to"] == state
-
-
 POINTS = {"restoring aside": begins("RestoreAside", "m2"), "stopping etcd": begins("StopEtcd", "m3")}
-
-
-@pytest.mark.every_series
-def test_rollback_after_the_end_needs_consent(responder: LabDriver) -> None:
-    responder.write_plan()
-    responder.take_snapshot()
-    least = responder.revision("m1")
-    responder.runbook("run", responder.plan, "--yes")
-    refused = responder.runbook("rollback", code=2)
-    assert "--discard-writes" in refused.stderr
-    responder.runbook("rollback", "--discard-writes")
-    ready = ["kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "get", "--raw", "/readyz"]
-    answers = {host.name: responder.lab.exec(host.name, ready).stdout for host in responder.lab.nodes}
-    assert answers == {"m1": "ok", "m2": "ok", "m3": "ok"}, "it ends when the old cluster serves again"
-    responder.assert_old(least)
-    discarded = responder.lab.exec("m1", ["sh", "-c", "ls -d /var/lib/etcd/.*.back-1.old/member"], check=True)
-    assert discarded.stdout.strip()
-    responder.runbook("finish", "--yes")
-
-
-@pytest.mark.in_ci(first=True)
-def test_killed_while_rolling_back(responder: LabDriver) -> None:
-    responder.write_plan()
-    responder.take_snapshot()
-    least = responder.revision("m1")
-    responder.kill_at(("run", responder.plan, "--yes"), reaches("StartEtcd", "DONE"))
-    seen = len(responder.lines())
-    responder.kill_at(("rollback",), reaches("SwapData", "UNDOING"), after=seen)
-    responder.runbook("resume")
-    responder.assert_old(least)
-    responder.runbook("finish", "--yes")
 
 
 @pytest.mark.parametrize(

@@ -11,9 +11,9 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
-from tests.lab.faults.kit import begins
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
+from tests.support.journal_commands import begins
 from tests.support.lab_follower import await_shipped, running_follower
 from tests.support.lab_recovery import kill_etcd
 from tests.support.patience import eventually

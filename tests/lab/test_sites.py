@@ -8,8 +8,8 @@ import yaml
 from runbook.cluster.cluster_api import ClusterApiCluster
 from tests.lab import systems
 from tests.lab.console import sh
-from tests.lab.faults.kit import begins
 from tests.support.driver.lab import LabDriver
+from tests.support.journal_commands import begins
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 PAUSE, RESUME = (ClusterApiCluster("eu", "prod").pause_command(paused=paused) for paused in (True, False))

@@ -27,7 +27,7 @@ def test_dies(): os._exit(0)
 
 
 def test_other_releases_of_etcd_and_kubernetes_are_cases_of_their_own():
-    story = {"id": "tests/lab/test_restore.py::test_a_whole_run_and_its_finish", "target": "test", "marks": ["lab"]}
+    story = {"id": "tests/lab/test_a.py::test_b", "target": "test", "marks": ["lab"]}
     scenario = {"id": "tests/cluster/real/repairs.py::test_expired", "target": "real", "marks": ["real"]}
     assert [case.etcd for case in cases_of({**story, "every_series": True})] == ["3.6", "3.7"]
     assert [case.kubernetes for case in cases_of({**scenario, "every_series": False})] == [NEWEST, "1.31.4"]

@@ -22,8 +22,8 @@ from tests.cluster.real.kubespray import sh
 from tests.cluster.real.lab import Part
 from tests.cluster.real.schedules import LabS3, s3  # noqa: F401 - a fixture
 from tests.cluster.real.writer import Writer
-from tests.lab.faults.kit import begins
 from tests.support.driver.real import RealDriver
+from tests.support.journal_commands import begins
 
 pytestmark = [pytest.mark.real, pytest.mark.spare_machines]
 FILES = "find /etc/kubernetes /var/lib/kubelet /var/lib/etcd/ ! -type d 2> /dev/null | sort; crictl pods -q"

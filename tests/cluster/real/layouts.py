@@ -14,8 +14,8 @@ from tests.cluster.real.api import namespace, unique
 from tests.cluster.real.judge import watches_end
 from tests.cluster.real.kubespray import sh
 from tests.cluster.real.writer import Writer
-from tests.lab.faults.kit import begins
 from tests.support.driver.real import RealDriver
+from tests.support.journal_commands import begins
 
 pytestmark = pytest.mark.real
 

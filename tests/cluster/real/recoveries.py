@@ -15,9 +15,9 @@ from tests.cluster.real import members, workloads
 from tests.cluster.real.api import secret, unique
 from tests.cluster.real.judge import NOTES, eventually, kubelet_of_worker, watches_end
 from tests.cluster.real.writer import Writer
-from tests.lab.faults.kit import begins
 from tests.support.driver.real import RealDriver
 from tests.support.driver.witness import BUMP
+from tests.support.journal_commands import begins
 from tests.support.lab_follower import metric, running_follower
 
 pytestmark = pytest.mark.real

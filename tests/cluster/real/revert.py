@@ -13,9 +13,9 @@ from tests.cluster.real.judge import eventually
 from tests.cluster.real.large import compact
 from tests.cluster.real.recoveries import wait_until_shipped, write_followed_backup
 from tests.cluster.real.writer import Writer
-from tests.lab.faults.kit import begins
 from tests.support.bad_sync import Team
 from tests.support.driver.real import RealDriver
+from tests.support.journal_commands import begins
 from tests.support.lab_follower import running_follower
 from tests.support.ledger import Ledger
 

@@ -18,9 +18,9 @@ from tests.cluster.real.judge import (
     watch_from,
     watches_end,
 )
-from tests.lab.faults.kit import begins
 from tests.lab.questions import QUESTIONS
 from tests.support.driver.real import RealDriver, config
+from tests.support.journal_commands import begins
 
 pytestmark = pytest.mark.real
 KILLED_AT = ["StopApiServers", "StopEtcd", "SwapData", "StartEtcd", "StartApiServers", "StartControllers"]

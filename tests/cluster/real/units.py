@@ -14,10 +14,10 @@ from tests.cluster.real.judge import eventually, servers_not_ready, watches_end
 from tests.cluster.real.kubespray import UNITS, sh, write
 from tests.cluster.real.schedules import machine, s3  # noqa: F401 - fixtures
 from tests.cluster.real.writer import Writer
-from tests.lab.faults.kit import begins
 from tests.support.driver.real import RealDriver
 from tests.support.driver.witness import BUMP
 from tests.support.expiry import EXPIRE
+from tests.support.journal_commands import begins
 from tests.support.remedies import type_remedy
 from tests.support.units import DEBIAN
 from tests.unit.supervisors.unit_texts import CASES

@@ -15,21 +15,6 @@ from tests.support.driver.witness import BUMP
 from tests.support.patience import eventually
 
 
-def begins(step: str, host: str = "") -> Callable[[Line], bool]:
-    """The journal line that announces an action of a step."""
-    return lambda line: line["event"] == "begin" and line["step"] == step and line["host"].startswith(host)
-
-
-def ends(step: str, host: str = "") -> Callable[[Line], bool]:
-    """The journal line of an action's end."""
-    return lambda line: line["event"] == "end" and line["step"] == step and line["host"].startswith(host)
-
-
-def reaches(step: str, state: str) -> Callable[[Line], bool]:
-    """The journal line of a step's state."""
-    return lambda line: line["event"] == "step" and line["step"] == step and line["to"] == state
-
-
 @dataclass
 class Row(LabDriver):
     """One row: a snapshot was taken, data written since, and a plan lies ready."""
@@ -43,10 +28,6 @@ class Row(LabDriver):
         self.snapshot_revision = self.take_snapshot()
         self.least = self.revision(self.lab.nodes[0].name)
         self.write_plan()
-
-    def sh(self, host: str, text: str, *, check: bool = True) -> str:
-        """A shell line on a host, as root."""
-        return self.lab.exec(host, ["sh", "-c", text], check=check).stdout
 
     def kill_when(self, command: tuple[str | Path, ...], when: Callable[[Line], bool]) -> None:
         """SIGKILL a command at the first new journal line for which ``when`` holds."""
@@ -134,6 +115,3 @@ class Row(LabDriver):
                 self.lab.boot(host.name)
         for undo in reversed(self._undo):
             undo()
-
-
-__all__ = ["Path", "Row", "begins", "ends", "reaches"]

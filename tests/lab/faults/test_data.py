@@ -16,9 +16,10 @@ from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
 from tests.lab.faults.conftest import Fresh
-from tests.lab.faults.kit import Row, reaches
+from tests.lab.faults.kit import Row
 from tests.lab.proofkit import HASHES, clause_of, objection
 from tests.support.driver.witness import BUMP
+from tests.support.journal_commands import reaches
 from tests.support.patience import eventually
 
 DATA = "/var/lib/etcd"

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.faults.kit import Row, begins, ends, reaches
+from tests.lab.faults.kit import Row
+from tests.support.journal_commands import begins, ends, reaches
 
 pytestmark = pytest.mark.timeout(1200)
 BACK = ("rollback", "--discard-writes")

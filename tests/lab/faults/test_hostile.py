@@ -9,8 +9,9 @@ import pytest
 import yaml
 
 from runbook.runs.signing import PUBLIC_KEY_FIELD
-from tests.lab.faults.kit import Row, begins
+from tests.lab.faults.kit import Row
 from tests.support.journal_chain import append_chained, make_key
+from tests.support.journal_commands import begins
 
 EVIL = make_key(666)
 EPOCH = 10**12

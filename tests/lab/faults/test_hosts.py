@@ -11,9 +11,10 @@ import pytest
 
 from runbook.checks.preflight.members import ADD_MEMBER
 from tests.lab.faults.conftest import Fresh
-from tests.lab.faults.kit import Row, reaches
+from tests.lab.faults.kit import Row
 from tests.lab.kit import mentions
 from tests.support.driver.witness import BUMP
+from tests.support.journal_commands import reaches
 from tests.support.login_environments import LOGIN
 from tests.support.patience import eventually
 

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.faults.kit import Row, begins, reaches
+from tests.lab.faults.kit import Row
+from tests.support.journal_commands import begins, reaches
 
 pytestmark = pytest.mark.timeout(1200)
 

@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from runbook.runs.journal import Line
-from tests.lab.faults.kit import Row, begins, ends, reaches
+from tests.lab.faults.kit import Row
+from tests.support.journal_commands import begins, ends, reaches
 from tests.support.patience import eventually
 
 pytestmark = pytest.mark.timeout(1200)

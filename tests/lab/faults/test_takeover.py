@@ -6,9 +6,10 @@ import json
 
 import pytest
 
-from tests.lab.faults.kit import Row, begins, reaches
+from tests.lab.faults.kit import Row
 from tests.support.driver.witness import BUMP
 from tests.support.errors import next_steps
+from tests.support.journal_commands import begins, reaches
 
 API_SERVER = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 

@@ -16,7 +16,7 @@ from tests.support.errors import next_steps
 from tests.support.events import check_events
 
 
-class CommandOutput(subprocess.CompletedProcess[str]):
+class TypedCommand(subprocess.CompletedProcess[str]):
     """What a command printed, and its exit code."""
 
     @property
@@ -39,10 +39,10 @@ class Driver(ABC):
     """Whether each command and its output are printed. pytest shows them if the test fails."""
 
     @abstractmethod
-    def execute(self, *args: str | Path, **options: Any) -> CommandOutput:
+    def execute(self, *args: str | Path, **options: Any) -> TypedCommand:
         """Run ``runbook ARGS`` to its end, and judge nothing."""
 
-    def runbook(self, *args: str | Path, code: int | None = 0, **options: Any) -> CommandOutput:
+    def runbook(self, *args: str | Path, code: int | None = 0, **options: Any) -> TypedCommand:
         """Type ``runbook ARGS``. Fail unless it exits with ``code``; None allows any."""
         begun = time.monotonic()
         done = self.execute(*args, **options)
@@ -77,7 +77,7 @@ class Driver(ABC):
         return found[-1]
 
 
-def require_ending(done: CommandOutput, code: int | None) -> None:
+def require_ending(done: TypedCommand, code: int | None) -> None:
     """Fail if the exit code is another one, or if the command printed events that the schema does not allow."""
     assert code in (None, done.returncode), f"{done.args}: exit {done.returncode}\n{done.stdout}\n{done.stderr}"
     check_events(done.args, done.stdout)

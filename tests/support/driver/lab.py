@@ -16,7 +16,7 @@ import yaml
 import zstandard
 
 from runbook.lab import Lab
-from tests.support.driver.base import CommandOutput
+from tests.support.driver.base import TypedCommand
 from tests.support.driver.process import ProcessDriver
 from tests.support.driver.witness import Witness
 
@@ -122,7 +122,7 @@ class LabDriver(ProcessDriver, Witness):
         self.backup.write_text(yaml.safe_dump(document, sort_keys=False))
         return self.backup
 
-    def save(self, *, code: int = 0) -> CommandOutput:
+    def save(self, *, code: int = 0) -> TypedCommand:
         return self.runbook("snapshot", "save", self.backup, "--output", "json", code=code)
 
     def saved(self) -> dict[str, Any]:

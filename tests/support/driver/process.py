@@ -14,7 +14,7 @@ from pathlib import Path
 from runbook.runs.journal import Line
 from tests.support import launcher
 from tests.support.closing_terminal import window
-from tests.support.driver.base import CommandOutput, Driver, require_ending
+from tests.support.driver.base import TypedCommand, Driver, require_ending
 
 
 def _watch(process: subprocess.Popen[str], gate: launcher.Gate, holds: Callable[[], bool], pause: float) -> bool:
@@ -49,13 +49,13 @@ class ProcessDriver(Driver):
         place = {"env": self.environment(), "cwd": cwd or self.directory}
         return subprocess.Popen(self.argv(*args), text=True, start_new_session=True, **place, **streams)
 
-    def execute(self, *args: str | Path, timeout: float | None = None, cwd: Path | None = None) -> CommandOutput:
+    def execute(self, *args: str | Path, timeout: float | None = None, cwd: Path | None = None) -> TypedCommand:
         process = self.popen(*args, cwd=cwd)
         try:
             out, err = process.communicate(timeout=timeout or self.time_limit)
         finally:
             process.kill()  # It has a session of its own, so Ctrl-C does not reach it.
-        return CommandOutput(args, process.returncode, out, err)
+        return TypedCommand(args, process.returncode, out, err)
 
     @contextlib.contextmanager
     def gated(self, *args: str | Path) -> Iterator[tuple[subprocess.Popen[str], launcher.Gate]]:
@@ -89,7 +89,7 @@ class ProcessDriver(Driver):
 
     def during(
         self, command: tuple[str | Path, ...], when: Callable[[Line], bool], do: Callable[[], object], *, code: int = 0
-    ) -> CommandOutput:
+    ) -> TypedCommand:
         """Type a command; at the first new journal line for which ``when`` holds, hold it still, do that, let it go on.
 
         Returns how it ended; fails where the line never comes, or the exit code is another one.
@@ -118,7 +118,7 @@ class ProcessDriver(Driver):
         *,
         code: int = 0,
         pause: float = 0.001,
-    ) -> CommandOutput:
+    ) -> TypedCommand:
         """As :meth:`during`, once that holds."""
         with self.gated(*command) as (process, gate):
             if came := _watch(process, gate, holds, pause):
@@ -129,7 +129,7 @@ class ProcessDriver(Driver):
             else:
                 process.kill()
             out, err = process.communicate(timeout=600)
-        done = CommandOutput(command, process.returncode, out, err)
+        done = TypedCommand(command, process.returncode, out, err)
         assert came, f"{command} ended with {done.returncode} before it came to that\n{out}\n{err}"
         require_ending(done, code)
         return done

@@ -22,6 +22,10 @@ class Witness(Driver):
     def snapshot(self) -> Path:
         return self.home / "snapshot.db"
 
+    def sh(self, host: str, text: str, *, check: bool = True) -> str:
+        """Run a shell line on a host, as root, and return its output."""
+        return self.lab.exec(host, ["sh", "-c", text], check=check).stdout
+
     def kubectl(self, *args: str, host: str = "m1", input: str | None = None) -> str:
         """Type a kubectl command on a host, where it asks that host's API server."""
         admin = "--kubeconfig=/etc/kubernetes/admin.conf"
@@ -55,8 +59,8 @@ class Witness(Driver):
         self.put("after", "the snapshot")
         return revision
 
-    def assert_restored(self, least: int, members: str = "") -> None:
-        """All members hold the same, restored data: N members, one cluster, equal hashes, no alarm, right content.
+    def assert_one_cluster(self, members: str = "") -> None:
+        """Every host is a voting member of the same cluster, their data has equal hashes, and there is no alarm.
 
         ``members``: what stands before the host's name in each member's.
         """
@@ -74,12 +78,17 @@ class Witness(Driver):
                 self.etcdctl(host, "endpoint", "hashkv", "--cluster", "--rev", str(at), "-w", "json")
             ):
                 hashes.add((found["HashKV"]["hash"], found["HashKV"]["compact_revision"]))
-            assert self.revision(host) >= least
-            assert self.get(host, "era") == "kept"
-            assert self.get(host, "after") == ""
             assert "alarm" not in self.etcdctl(host, "alarm", "list")
         assert len(clusters) == 1
         assert len(hashes) == 1, hashes
+
+    def assert_restored(self, least: int, members: str = "") -> None:
+        """One cluster serves the data of `take_snapshot`, at this revision or a higher one."""
+        self.assert_one_cluster(members)
+        for host in (node.name for node in self.lab.nodes):
+            assert self.revision(host) >= least
+            assert self.get(host, "era") == "kept"
+            assert self.get(host, "after") == ""
 
     def assert_old(self, least: int) -> None:
         """The old data serves on every host, with what was written after the snapshot.
