@@ -11,9 +11,7 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
-from tests.support.patience import scale_seconds
-
-from .conftest import eventually
+from tests.support.patience import eventually, scale_seconds
 
 pytestmark = pytest.mark.lab
 MANIFESTS = "/etc/kubernetes/manifests"

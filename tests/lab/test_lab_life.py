@@ -20,8 +20,8 @@ from runbook.base.lab_network import ROOT, find_holder_pid
 from runbook.cli.lab import lab as cli
 from runbook.lab import Lab
 from runbook.lab.errors import LabUsageError
-
-from .conftest import NAME, eventually
+from tests.lab.conftest import NAME
+from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
 

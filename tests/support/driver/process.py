@@ -14,7 +14,7 @@ from pathlib import Path
 from runbook.runs.journal import Line
 from tests.support import launcher
 from tests.support.closing_terminal import window
-from tests.support.driver.base import TypedCommand, Driver, require_ending
+from tests.support.driver.base import Driver, TypedCommand, require_ending
 
 
 def _watch(process: subprocess.Popen[str], gate: launcher.Gate, holds: Callable[[], bool], pause: float) -> bool:
