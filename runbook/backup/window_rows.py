@@ -100,7 +100,7 @@ def _describe_log(window: RecoveryWindow) -> Iterator[str]:
     if not window.logged:
         yield "none, so you can restore only to the times of the snapshots"
     elif window.period and window.period.start + FIRST_MOMENT_DELAY < window.logged[0].start:
-        yield f"before {utc(window.logged[0].start)}, only the times of the snapshots"
+        yield f"none before {utc(window.logged[0].start)}, so you can restore only snapshots from that period"
     unlogged = {period.start: period for period in window.unlogged}
     gaps = {gap.end: gap for gap in window.gaps}
     for log in window.logged:

@@ -172,8 +172,8 @@ def choose_objects_to_verify(draft: Draft, hosts: Sequence[HostFacts]) -> None:
         when = "the snapshot's revision is unknown" if draft.source.revision is None else "all Secrets found are newer"
         draft.note(
             "secrets",
-            f"add a Secret that is in the snapshot, as namespace/name. You could use {oldest}, but check that the "
-            f"snapshot has it, because {when}",
+            f"add a Secret that is in the snapshot, as namespace/name. The cluster's oldest Secret is {oldest}. "
+            f"runbook cannot tell whether the snapshot has that Secret, because {when}",
         )
 
 

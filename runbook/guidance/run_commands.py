@@ -42,7 +42,7 @@ def format_hosts_answer(silent_hosts: Sequence[str]) -> str:
 
 def superseded_advice(adopt_command: str, run_id: str) -> tuple[NextStep, ...]:
     """The next steps if another machine has taken the run over; ``adopt_command`` is the command that takes it back."""
-    ask_step = NextStep(Prose(f"ask who took {run_id} over; on that machine, type: runbook status {run_id}"))
+    ask_step = NextStep(Prose(f"ask the person who has taken over this run to type: runbook status {run_id}"))
     take_back_step = NextStep(adopt_command, "only if that machine is lost: takes the run back to this machine")
     return ask_step, close_here_command(run_id), take_back_step
 
@@ -84,7 +84,7 @@ def advice_for_run(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
 def _advice_by_state(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     if history.ended_elsewhere:
         return (
-            NextStep(Prose(f"ask who took {run_id} over; on that machine, type: runbook report {run_id}")),
+            NextStep(Prose(f"ask the person who has taken over this run to type: runbook report {run_id}")),
             NextStep(f"runbook report {run_id}", "shows what this machine did"),
         )
     if history.take_back_command:

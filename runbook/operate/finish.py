@@ -30,8 +30,8 @@ from runbook.runs.run_history import RunHistory
 from runbook.view.progress.listener import ProgressView
 
 UNDO_FIRST = (
-    "If you want to undelete objects that were deleted before this run, do that first, "
-    "because `runbook undelete` may need the run's files."
+    "The run's files may have the last copy of objects that were deleted before this run. "
+    "If you need those objects, use `runbook undelete` first."
 )
 
 

@@ -327,7 +327,7 @@ class VerdictScreen:
             yield from self._format_lacked_copies("Older:", Timing.GIVEN_UP)
         elif given_up := self._select_copies(Timing.GIVEN_UP):
             places = list_first_few([option.copy.source for option in given_up], 1)
-            yield from self._format_labelled("Older:", f"a restore gave up the history in {places}; see --explain")
+            yield from self._format_labelled("Older:", f"data from before a restore is in {places}; see --explain")
 
     def _format_lacked_copies(self, label: str, timing: Timing) -> Iterator[str]:
         """Yield the copies with writes that the recommendation lacks. Only the best one has its steps."""

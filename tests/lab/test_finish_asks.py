@@ -117,7 +117,7 @@ def test_finish_of_an_earlier_run_needs_accept_after_a_later_run(row: Row) -> No
     second = row.lines()[0]["run"]
     before = kept(row)
     done = row.runbook("finish", first, "--yes", code=4)
-    assert "not the data that this run put there" in done.stderr
+    assert "has been replaced since this run" in done.stderr
     assert kept(row) == before
     row.runbook("finish", second, "--yes")
     row.runbook("finish", first, "--accept", "--yes")

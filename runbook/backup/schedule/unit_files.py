@@ -70,7 +70,7 @@ def warnings(backup: Backup, program: Path, env: Mapping[str, str]) -> Iterator[
     if not os.access(program, os.X_OK):
         yield f"the services cannot start {program}: {move}"
     if any(map(program.is_relative_to, _TEMPORARY)):
-        yield f"the backups stop once a boot or a clean-up removes {program}: {move}"
+        yield f"{program} is in a temporary directory, and the backups will stop if it is deleted: {move}"
     if _is_in_a_home(program) and _selinux_enforces():
         yield (
             f"SELinux is enforcing, and its usual policy lets no service start {program} from a home directory "

@@ -229,8 +229,9 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         yield from (self._report_note(note) for note in notes if note["id"] not in ("changes", *VERBS))
 
     def _warn_of_diverged_member(self, name: str, data: RunningKeys) -> Finding:
-        objects = f" with {plural(len(data.keys), 'object')}" if data.is_complete else ""
-        saw = f"{name} serves diverged data, now at revision {data.revision}{objects}; its writes are lost"
+        objects = f", {plural(len(data.keys), 'object')}" if data.is_complete else ""
+        size = f"revision {data.revision}{objects}"
+        saw = f"{name} has its own writes, which the source lacks ({size}); the restore discards those writes"
         do = "if clients wrote data there that you need, save it first"
         warning = self.warns("", saw, do, {"beside": name}, rank=Rank.NEWER_DATA)
         return replace(warning, stakes=_uncompared_stakes([data]))
@@ -299,8 +300,8 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         is_bumped_fork = gap >= BUMP_UNIT and share_a_write(live.keys, restored)
         if (is_unknown_member or not has_same_history) and not (is_bumped_fork and has_lost_writes(summary)):
             why = (
-                f"later writes in the snapshot's own cluster (etcd on {node.name} has another history, "
-                "because it was restored, started empty, or belongs to another cluster)"
+                f"writes after the snapshot that {node.name} does not have (its etcd was restored, "
+                "has started empty, or belongs to another cluster)"
             )
         source = replace(source, compared_with=node.name)
         outside = _describe_outside_keys(live, content) if gap or why else ""

@@ -72,7 +72,7 @@ read_epoch() {
 # Print who controls the run and since when, from the journal's copy; nothing if the copy does not have that line yet.
 whose() {
   [ -z "$by" ] || grep -F -e "\"owner\":\"$by\"" journal.jsonl 2>/dev/null | tail -n 1 |
-    sed -n 's/^{"seq":[0-9]*,"at":"\([-0-9]*\)T\([0-9:]*\)[^"]*".*"holder":"\([^"\\]*\)".*/, by \3 since \1 \2 UTC/p'
+    sed -n 's/^{"seq":[0-9]*,"at":"\([-0-9]*\)T\([0-9:]*\)[^"]*".*"holder":"\([^"\\]*\)".*/ (\3, since \1 \2 UTC)/p'
 }
 forgotten() {
   refuse 97 "this run was taken over $1$(whose), so this runbook process can no longer change the host"
@@ -91,7 +91,7 @@ raise_epoch() {
   read_epoch
   case $held in '' | *[!0-9]* | ????????????????*) held=0 by= ;; esac
   [ "$held" -le "$epoch" ] ||
-    refuse 97 "a newer runbook process controls this run$(whose), so this older one may change nothing"
+    refuse 97 "a newer runbook process controls this run$(whose), so the host refuses your changes"
   if [ -n "$by" ] && [ "$by" != "$owner" ]; then
     [ "$held" -lt "$epoch" ] || forgotten elsewhere
     case " $known " in

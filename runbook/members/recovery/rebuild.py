@@ -167,7 +167,7 @@ def _note_moment(
 ) -> None:
     revision = report.revision
     before, after = window.times_around(revision)
-    when = f"; the next Lease renewal is at {after}" if after else ""
+    when = f"; the next time that the log records is {after}" if after else ""
     report.add_note(
         "moment", f"restores revision {revision}: {precision}{when}", revision=revision, times=[before, after]
     )
@@ -180,7 +180,7 @@ def _note_moment(
     if recovery.until:
         report.add_note("window", f"this source can restore {window}", first=window.first, last=window.last)
     if recovery.base and (kept := moment.list_keys_that_differ(keyspace, window.first, revision)):
-        report.add_note("kept", f"the log adds: {describe_by_kind(kept, MAX_EXAMPLES)}", count=len(kept))
+        report.add_note("kept", f"changed in the log: {describe_by_kind(kept, MAX_EXAMPLES)}", count=len(kept))
     _note_undone_changes(find_undone_changes(keyspace, revision), report)
     if any(alarm == requests.CORRUPT for _, alarm in keyspace.alarms) and not recovery.base:
         saw = "the cluster has a CORRUPT alarm: its members have different data, and this member's may be wrong"

@@ -293,7 +293,7 @@ class DeletionChooser:
         if self._saved_now:
             names = list_briefly((label(root) for candidate in self._saved_now for root in candidate.deletion.roots), 2)
             self._print(
-                f"The deletion of {names} is saved for {DELETIONS_DAYS} days, encrypted, "
+                f"An encrypted copy of the deleted {names} is kept for {DELETIONS_DAYS} days "
                 f"in{_format_copy_paths(self._saved_now)}"
             )
 

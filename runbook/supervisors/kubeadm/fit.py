@@ -63,7 +63,7 @@ def compare_with_snapshot(bundle: Bundle, snapshot: Path, content: Content, excu
         published = _published_cas(index)
         for name, key in PUBLISHED_CAS.items():
             if not published.get(key):
-                unproven.append(f"the snapshot does not show whether {name}.crt is its cluster's")
+                unproven.append(f"runbook cannot check that {name}.crt belongs to the same cluster as the snapshot")
             elif not _is_trusted(bundle.content(f"{plane.pki}/{name}.crt"), published[key]):
                 faults.append(f"{name}.crt is not a CA that the snapshot's cluster trusts")
         if content.encrypted:

@@ -84,7 +84,7 @@ def _describe_whole_loss(
     if at_stake.service in (ServiceLevel.ETCD, ServiceLevel.API):
         loss += "; anything written between now and when the API stops will be lost"
     if hosts := listed(separate_hosts):
-        return f"the writes on {hosts}; apart from those, {loss}"
+        return f"the separate data on {hosts}; from the cluster's own data, you lose {loss}"
     return loss
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from runbook.base.text import duration, plural
 from runbook.guidance.outage import describe_outage
+from runbook.model.run_status import RunStatus
 from runbook.runs.journal import now
 from runbook.runs.run_history import RunHistory
 
@@ -82,7 +83,10 @@ def describe_ending(error: RunbookError | None, history: RunHistory, seconds: fl
     else:
         remark = ""
     failed = f" with exit code {error.code}" if error and not history.was_refused else ""  # a second prompt may follow
-    return f"{history.display_status}{failed} after {duration(seconds)}{remark}"
+    outcome = history.display_status
+    if failed and history.status == RunStatus.COMPLETE:
+        outcome = "the run is complete, but this command failed"
+    return f"{outcome}{failed} after {duration(seconds)}{remark}"
 
 
 class WatchedHosts:

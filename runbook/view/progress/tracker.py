@@ -393,7 +393,11 @@ class Tracker:
         return ["removing this run's files from the hosts"] if self.history.has_effect_begun(Effect.LOCKS) else []
 
     def _serving(self, entry: Serving) -> list[str]:
-        failures = [(host, answer) for host, answer in entry.saw.items() if answer != "yes"]
+        failures = [
+            (host, parse_journalled_answer(answer).reason_text or answer)
+            for host, answer in entry.saw.items()
+            if answer != "yes"
+        ]
         if not failures:
             return [f"the cluster is working on {', '.join(entry.saw)}"]
         accepted = " (accepted)" if entry.accepted else ""

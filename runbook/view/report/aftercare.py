@@ -311,7 +311,7 @@ def describe_warning(open_warning: Mapping[str, str]) -> str:
         return description
     if open_warning["seen"] == "before":
         lasts = f"; do: {open_warning['do']}" if open_warning["reference"] in LASTING_CHECKS else ""
-        return f"{description} (this warning is from before the data was replaced){lasts}"
+        return f"{description} (runbook found this before it replaced the data){lasts}"
     return f"{description}; do: {open_warning['do']}" if open_warning["do"] else description
 
 

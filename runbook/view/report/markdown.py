@@ -253,7 +253,7 @@ def _format_loss_and_tasks(report: Mapping[str, Any]) -> list[str]:
     if lost.discarded:
         counted += lost.discarded.details
     if counted and lost.accepted.loss and lost.accepted.loss.has_objects:
-        counted.append(f"the person who confirmed the run had agreed to lose {lost.accepted.loss}")
+        counted.append(f"when the run was confirmed, the expected loss was: {lost.accepted.loss}")
     details = [*(f"- {escape(saw)}" for saw in counted), ""] if counted else []
     lines = _section("What was lost", [f"{escape(loss_text.describe_loss(lost))}.", "", *details])
     work = []

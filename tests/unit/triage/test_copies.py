@@ -463,7 +463,7 @@ def test_a_history_that_a_restore_gave_up_is_not_newer_but_counts_for_the_bump(t
     report = triage(tmp_path, snapshot=tmp_path / "b")
     source = find_source(report.situation.cluster, report.ways[0])
     assert (source.newer_copies, source.other_revisions) == ((), (8996,))
-    assert ("a restore gave up" in verdict(report), "ewer" in verdict(report)) == (True, False)
+    assert ("from before a restore" in verdict(report), "ewer" in verdict(report)) == (True, False)
     assert "before.db" not in run_command("verify", tmp_path / "b").output
 
 

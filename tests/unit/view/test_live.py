@@ -126,7 +126,7 @@ def test_the_last_drawing_stays_and_says_how_it_ended() -> None:
         live(one)
     live.stop(Halted("x", reference="internal-error"), replay(simulation.lines))
     text = out.getvalue()
-    assert re.search(r"ended: complete \D+ 4 ", text)
+    assert re.search(r"ended: the run is complete, \D+ 4 ", text)
     assert text.rstrip().endswith("\x1b[?25h")  # the cursor is given back
     assert "✓" in text
 

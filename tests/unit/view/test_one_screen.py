@@ -71,7 +71,7 @@ def plan_from_latest(end: float) -> Plan:
     )
     report.add_note("followed", saw, end=rfc3339(end))
     report.add_note("moment", "restores revision 51: the end of the log", revision=51)
-    report.add_note("kept", f"the log adds: {describe_by_kind(LOGGED_KEYS, MAX_EXAMPLES)}")
+    report.add_note("kept", f"changed in the log: {describe_by_kind(LOGGED_KEYS, MAX_EXAMPLES)}")
     recovery = Recovery(base=f"{STORE}?latest=verified", from_store=True)
     source = replace(PLAN.snapshot, source=f"{STORE}?latest", recovery=recovery, recovery_report=report)
     return replace(

@@ -23,6 +23,6 @@ def test_pages_do_not_show_a_sentence_as_code(tmp_path, monkeypatch):
     history = replay_run(FakeResponder(tmp_path, monkeypatch).restore())
     steps = run_commands.superseded_advice("runbook adopt", history.run_id)
     monkeypatch.setattr(run_commands, "advice_for_run", lambda *_: steps)
-    assert "\n- ask who took " in document.markdown(history.lines, history)
+    assert "\n- ask the person who " in document.markdown(history.lines, history)
     commands = [command for _, command, _ in content._next_items(history, None, {"follow_up": []})]
     assert commands == ["", f"runbook finish {history.run_id}", "runbook adopt"]

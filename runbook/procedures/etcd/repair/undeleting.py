@@ -367,7 +367,7 @@ class RestoreManagers(RepairStep, id="RestoreManagers"):
 class CreateLimits(CreateBase, id="CreateLimits"):
     """Create each LimitRange that an older claim exceeds, once that claim is bound and needs no further change."""
 
-    label = "Create limits that claims exceed"
+    label = "Create the remaining LimitRanges"
     state_when_done = "all objects were created"
     purpose = Purpose.LIMITS
 

@@ -12,7 +12,7 @@ here=$(stat -c '%i %W' -- "$data/member" 2>/dev/null)
 [ -n "$here" ] || { echo "$data/member is missing"; exit 1; }
 mine=$(cat -- "$marks/swapped")
 if [ "$here" != "$mine" ]; then
-  echo "$data/member is not the data that this run put there"
+  echo "the data in $data/member has been replaced since this run restored it"
   exit 1
 fi
 wal=${wal_dir:-$data/member/wal}

@@ -16,7 +16,7 @@ name_hidden_directories "$tag"
 here=$(stat -c '%i %W' -- "$data/member" 2>/dev/null)
 mine=$(cat -- "$marks/swapped") || mine=unknown
 [ "$here" != "$mine" ] || exit 0
-echo "$data/member is not the data that this run put there"
+echo "the data in $data/member has been replaced since this run put it there"
 for dir in "$data"/.*"$old_ending"; do
   if [ -d "$dir" ] && [ "$dir" != "$data/$old_name" ]; then echo "this run's data may be in ${dir##*/}"; fi
 done

@@ -301,7 +301,7 @@ class StartApiServers(Step, id="StartApiServers"):
 
 
 class StartControllers(Step, id="StartControllers"):
-    """Start schedulers and controller-managers once every Secret in spec.verify.secrets can be read."""
+    """Check that the Secrets in spec.verify.secrets can be read, then start schedulers and controller-managers."""
 
     short_title = "Start the controllers"
     changes_short = "2 manifests are back"
