@@ -132,7 +132,10 @@ class DataDirectory(Check, id="DataDirectory"):
         if earlier_runs:
             commands = "; ".join(_format_removal(run, directories) for run in earlier_runs)
             saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(earlier_runs)}"
-            do = f"remove this data when you no longer need it. After this restore, that needs --accept: {commands}"
+            do = (
+                "remove this data when you no longer need it. "
+                f"If this restore has run by then, add --accept to the command: {commands}"
+            )
             yield self.warns(node.name, saw, do, EARLIER_RUN_DATA, rank=Rank.MINOR)
         elif not missing and has_member:
             yield self.ok(node.name, "; ".join(map(_describe_directory, directories)))

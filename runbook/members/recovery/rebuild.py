@@ -167,7 +167,7 @@ def _note_moment(
 ) -> None:
     revision = report.revision
     before, after = window.times_around(revision)
-    when = f"; the next time that the log records is {after}" if after else ""
+    when = f"; the next known time in the log is {after}" if after else ""
     report.add_note(
         "moment", f"restores revision {revision}: {precision}{when}", revision=revision, times=[before, after]
     )
