@@ -30,7 +30,7 @@ def find_faults(answer: Answer, young_since: float) -> dict[str, object]:
     judgement = answer.judgement
     scene, chosen = judgement.scene, judgement.chosen
     verdict = answer.text.partition("Verdict:")[2]
-    given_up = named_in(scene, "\n".join(line for line in verdict.splitlines() if "a restore gave up" in line))
+    given_up = named_in(scene, "\n".join(line for line in verdict.splitlines() if "before a restore" in line))
     newer = named_in(scene, labelled(verdict, "Newer"))
     lacks_writes = chosen and scene.line[-1].writes - chosen.state.writes
     found = {
