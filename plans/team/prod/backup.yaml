@@ -10,6 +10,9 @@ spec:
   encrypt:
     recipients:                     # REPLACE this with your own public keys, from age-keygen
       - age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
+  sign: /etc/runbook/backup-signing.key
+  signedBy:                         # REPLACE this with the public half of your signing key
+    - ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIG3cOeYM5pUBLsUF3TISKzHzcNLbx950+1TyWGCK2J6e
   bundle: true                      # the CAs and manifests, for new machines
   follow: {keep: 48h}
   drill: {identityFile: /etc/runbook/backup.key}

@@ -7,6 +7,9 @@ metadata:
 spec:
   snapshot:
     from: file:///mnt/backups/prod?latest   # with the shipped log, so it loses only seconds
+    require: signed
+    signedBy:                       # REPLACE this with the keys in backup.yaml
+      - ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIG3cOeYM5pUBLsUF3TISKzHzcNLbx950+1TyWGCK2J6e
   nodes:
     - {name: m1, host: cp1, peerURLs: ["https://10.0.1.10:2380"]}
     - {name: m2, host: cp2, peerURLs: ["https://10.0.1.11:2380"]}
