@@ -13,7 +13,6 @@ import io
 import json
 import os
 import platform
-import re
 import shutil
 import subprocess
 import sys
@@ -24,17 +23,17 @@ import zipfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from packaging.tags import compatible_tags, cpython_tags
+from packaging.markers import default_environment
+from packaging.tags import compatible_tags, cpython_tags, interpreter_version
 
 from runbook.base.one_file import NAMES
 from tools import standalone
 
 ROOT = Path(__file__).resolve().parents[1]
 DIST = ROOT / "dist"
-PYTHONS = (15,)
-"""The minor versions of Python 3 that the one-file program brings compiled modules for."""
+LOCKED = ROOT / "requirements.txt"
 GLIBC = range(28, 16, -1)
-"""The minor versions of glibc 2 that those modules may be built for, newest first: 2.28 is that of RHEL 8."""
+"""The minor versions of glibc 2 that compiled modules may be built for, newest first: 2.28 is that of RHEL 8."""
 PEX = ("--from", "pex>=2.105,<3", "pex")
 SBOM = ("--from", "cyclonedx-bom>=7,<8", "cyclonedx-py")
 SPLITS = b'venv_python, _, extra_python_args = shebang[2:].strip().partition(" ")'
@@ -79,35 +78,21 @@ def package(at: int) -> Path:
     return next(DIST.glob("*.whl"))
 
 
-def target(minor: int, machine: str) -> dict[str, object]:
-    """Describe Linux with this version of Python to pex: the markers, and the tags of wheels, best first."""
-    platforms = [*(f"manylinux_2_{n}_{machine}" for n in GLIBC), f"manylinux2014_{machine}", f"linux_{machine}"]
+def target(platforms: Sequence[str]) -> dict[str, object]:
+    """Describe this Python on these platforms to pex: the markers, and the tags of wheels, best first."""
     tags = [
-        *cpython_tags((3, minor), platforms=platforms),
-        *compatible_tags((3, minor), f"cp3{minor}", platforms),
+        *cpython_tags(platforms=platforms),
+        *compatible_tags(interpreter=f"cp{interpreter_version()}", platforms=platforms),
     ]
-    markers = {"os_name": "posix", "sys_platform": "linux", "platform_system": "Linux", "platform_machine": machine}
-    markers |= {"implementation_name": "cpython", "platform_python_implementation": "CPython"}
-    markers |= {"python_version": f"3.{minor}", "platform_release": "", "platform_version": ""}
-    markers |= dict.fromkeys(("python_full_version", "implementation_version"), f"3.{minor}.0")
-    return {"marker_environment": markers, "compatible_tags": list(map(str, tags))}
+    return {"marker_environment": default_environment(), "compatible_tags": list(map(str, tags))}
 
 
-def lock(room: Path) -> Path:
-    """Write the lock file without its markers: what one version of Python needs is packed and listed for all."""
-    locked = room / "locked.txt"
-    locked.write_text(re.sub(r" ;.*(?= \\$)", "", (ROOT / "requirements.txt").read_text(), flags=re.MULTILINE))
-    return locked
-
-
-def download(room: Path, locked: Path, machine: str) -> Path:
-    """Get the locked wheels of all Python versions."""
+def download(room: Path, platforms: Sequence[str]) -> Path:
+    """Get the locked wheels for these platforms. Returns their directory."""
     wheels = room / "wheels"
-    platforms = [f"--platform=manylinux_2_{n}_{machine}" for n in GLIBC] + [f"--platform=manylinux2014_{machine}"]
-    for minor in PYTHONS:
-        own = ("--only-binary=:all:", "--implementation=cp", f"--python-version=3.{minor}", *platforms)
-        pip = (sys.executable, "-m", "pip", "--disable-pip-version-check", "download", "--quiet")
-        run(*pip, "--no-deps", "--require-hashes", "--requirement", locked, "--dest", wheels, *own)
+    pip = (sys.executable, "-m", "pip", "--disable-pip-version-check", "download", "--quiet")
+    own = ("--only-binary=:all:", *(f"--platform={name}" for name in platforms))
+    run(*pip, "--no-deps", "--require-hashes", "--requirement", LOCKED, "--dest", wheels, *own)
     return wheels
 
 
@@ -122,28 +107,28 @@ def allow_spaces(program: Path) -> None:
                 new.writestr(entry, content.replace(SPLITS, WHOLE) if entry.filename == "__main__.py" else content)
 
 
-def one_file(room: Path, locked: Path, wheel: Path) -> Path:
+def one_file(room: Path, wheel: Path) -> Path:
     """Make the program with all its dependencies, for Linux on this kind of machine."""
     machine = platform.machine()
-    wheels = download(room, locked, machine)
+    platforms = [*(f"manylinux_2_{n}_{machine}" for n in GLIBC), f"manylinux2014_{machine}"]
+    wheels = download(room, platforms)
     shutil.copy(wheel, wheels)
-    targets = []
-    for minor in PYTHONS:
-        targets.append(f"--complete-platform={room / f'{minor}.json'}")
-        (room / f"{minor}.json").write_text(json.dumps(target(minor, machine)))
+    described = room / "platform.json"
+    described.write_text(json.dumps(target(platforms)))
+    sources = ("--pre-resolved-dists", wheels, "--complete-platform", described, "--no-build")
     made = DIST / "runbook.pyz"
     start = ("--console-script=runbook", "--venv", "--sh-boot", "--include-tools")
-    uv("tool", "run", *PEX, "etcd-runbook", "--pre-resolved-dists", wheels, *targets, "--no-build", *start, "-o", made)
+    uv("tool", "run", *PEX, "etcd-runbook", *sources, *start, "-o", made)
     allow_spaces(made)
     return made
 
 
-def install(room: Path, locked: Path, wheel: Path) -> Path:
+def install(room: Path, wheel: Path) -> Path:
     """Install the wheel and the locked dependencies. Returns the new environment."""
     venv = room / "venv"
     uv("venv", "--quiet", "--python", sys.executable, venv)
     pip = ("pip", "install", "--quiet", "--python", venv)
-    uv(*pip, "--require-hashes", "--requirement", locked)
+    uv(*pip, "--require-hashes", "--requirement", LOCKED)
     uv(*pip, "--no-deps", wheel)
     return venv
 
@@ -174,17 +159,17 @@ def main(*, only_native: bool) -> None:
     shutil.rmtree(DIST, ignore_errors=True)
     with tempfile.TemporaryDirectory() as temporary:
         room = Path(temporary)
-        wheel, locked = package(int(at)), lock(room)
-        venv = install(room, locked, wheel)
+        wheel = package(int(at))
+        venv = install(room, wheel)
         attempt(venv / "bin/runbook", room, venv)
-        attempt(one_file(room, locked, wheel), room, venv)
+        attempt(one_file(room, wheel), room, venv)
         if why := standalone.obstacle():
             print(f"dist: the programs that need no Python are NOT built: {why}", file=sys.stderr)
         else:
             for machine in (standalone.X86_64,) if only_native else standalone.MACHINES:
                 standalone.build(room, wheel, DIST / NAMES[machine.name], int(at), machine)
             attempt(DIST / "runbook", room, venv)
-        shutil.copyfile(ROOT / "requirements.txt", DIST / "requirements.txt")
+        shutil.copyfile(LOCKED, DIST / "requirements.txt")
         own = ("--pyproject", ROOT / "pyproject.toml", "--output-reproducible", "--output-file", DIST / "sbom.cdx.json")
         uv("tool", "run", *SBOM, "environment", *own, venv)
     files = [path for path in DIST.iterdir() if path.name != ".gitignore"]

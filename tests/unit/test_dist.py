@@ -13,7 +13,7 @@ import pytest
 from tools import dist, standalone
 
 
-def test_the_source_archive_is_repacked_with_any_supported_python(tmp_path):
+def test_the_source_archive_is_repacked_with_one_time_and_one_owner(tmp_path):
     (tmp_path / "tool").write_text("text")
     (tmp_path / "tool").chmod(0o700)
     with tarfile.open(tmp_path / "source.tar.gz", "w:gz") as archive:
