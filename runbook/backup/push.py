@@ -21,12 +21,12 @@ from runbook.backup.suspicion import Baseline
 from runbook.backup.verify import PIECE_BYTES, VerifiedSnapshot, translating_errors_for
 from runbook.base.errors import Refused
 from runbook.base.text import duration, size
-from runbook.checks.preflight.data_loss import find_snapshot_time
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.model.backup_plan import Schedule
 from runbook.model.plan import StoreLocation
 from runbook.sources.opening.flaws import Use
+from runbook.sources.snapshot_time import find_snapshot_time
 from runbook.stores import catalogue, upload
 from runbook.stores.base import FULL, Store, StoreTrouble
 from runbook.stores.sidecar import Sidecar

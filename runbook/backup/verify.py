@@ -15,9 +15,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from runbook.backup import other_backups
 from runbook.backup.arguments import SnapshotRequest, Tell, snapshot_command, translate_errors
-from runbook.backup.other_backups import BackupSummary
 from runbook.backup.verify_log import VerifiedLog, find_followed_base, verify_log
 from runbook.base import formats
 from runbook.base.errors import NextStep, Refused, UsageError
@@ -45,6 +43,7 @@ from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
 from runbook.supervisors.kubeadm import stored_bundle
 from runbook.supervisors.kubeadm.stored_bundle import BundleState, BundleVerdict
+lazy from runbook.backup import other_backups
 
 PIECE_BYTES = 1 << 20
 
@@ -206,15 +205,15 @@ def is_local_file(argument: str) -> bool:
 def _remembering(store: Store, entry: StoreEntry | None) -> Iterator[Callable[[Content], None]]:
     """Keep for `snapshot list` what another tool's file has shown: the content that the block reports, or a fault."""
 
-    def keep(reading: BackupSummary) -> None:
+    def keep(reading: other_backups.BackupSummary) -> None:
         if entry:
             other_backups.remember(Backup(store, entry), reading)
 
     try:
-        yield lambda content: keep(BackupSummary.from_content(content))
+        yield lambda content: keep(other_backups.BackupSummary.from_content(content))
     except Flawed as error:
         if error.flaw.is_damage:
-            keep(BackupSummary(why=error.flaw.saw))
+            keep(other_backups.BackupSummary(why=error.flaw.saw))
         raise
 
 
@@ -253,7 +252,7 @@ def select(store: Store, reference: SnapshotReference, cluster: str, tell: Tell)
             tell(f"chose {snapshot.name}: {snapshot.choice.effort}")
         for file in snapshot.choice.reading.read:
             if not (file.unrelated or file.copy.state is copy.CopyState.UNREAD):
-                other_backups.remember(file.backup, BackupSummary.from_file(file))
+                other_backups.remember(file.backup, other_backups.BackupSummary.from_file(file))
     return snapshot
 
 

@@ -13,6 +13,8 @@ from pathlib import Path
 from typing import Any
 
 import pyrage
+lazy from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives import serialization as forms
 
 from runbook.base.redaction.typed import mask_input
 
@@ -83,9 +85,6 @@ def _parse_identities(path: Path, data: bytes) -> tuple[Any, ...]:
 
 def _remove_passphrase(path: Path, data: bytes) -> bytes:
     """Return an SSH private key without its passphrase."""
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives import serialization as forms
-
     load = forms.load_ssh_private_key if b"OPENSSH PRIVATE KEY" in data else forms.load_pem_private_key
     try:
         load(data, None)

@@ -8,13 +8,14 @@ from __future__ import annotations
 
 import contextlib
 import errno
-import importlib
 import os
 import stat
 import threading
 from collections.abc import Callable, Iterator, Mapping, MutableMapping
 from pathlib import Path
-from typing import Any, Protocol, cast
+from typing import Any, Protocol, TextIO, cast
+
+lazy import structlog
 
 from runbook.base.redaction import MASK, NAMED, Secret, redact
 
@@ -147,9 +148,8 @@ def _open() -> Log:
     global _logger
     if _logger is not _SILENT:
         return _logger
-    structlog = import_structlog()
     logger: Log = structlog.wrap_logger(
-        structlog.WriteLogger(_destinations),
+        structlog.WriteLogger(cast("TextIO", _destinations)),
         processors=[
             structlog.processors.add_log_level,
             structlog.processors.TimeStamper(fmt="iso", utc=True, key="at"),
@@ -180,6 +180,6 @@ def _silence_if_unused() -> None:
         _logger = _SILENT
 
 
-def import_structlog() -> Any:
-    """Import structlog, which takes a tenth of a second."""
-    return importlib.import_module("structlog")
+def import_structlog() -> None:
+    """Import structlog now, because that takes a tenth of a second."""
+    _ = structlog

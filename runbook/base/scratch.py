@@ -16,6 +16,7 @@ import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import IO
+lazy import ctypes
 
 from runbook.base import leftovers, process
 from runbook.base.state_directory import PLAIN_COPY, remove_abandoned_copies
@@ -157,8 +158,6 @@ def _create_memory_file() -> int:
     """
     if hasattr(os, "memfd_create"):
         return os.memfd_create("runbook")
-    import ctypes  # noqa: PLC0415 # slow to import
-
     memfd_create = getattr(ctypes.CDLL(None), "memfd_create", None)  # since glibc 2.27
     fd: int = memfd_create(b"runbook", _MFD_CLOEXEC) if memfd_create else -1
     if fd < 0:

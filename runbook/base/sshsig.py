@@ -12,12 +12,12 @@ import subprocess
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives import serialization
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from runbook.base.errors import NextStep, Unavailable, UsageError
-
-if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 type Key = Ed25519PrivateKey
 type PublicKey = Ed25519PublicKey
@@ -28,10 +28,7 @@ _ALGORITHM = b"ssh-ed25519"
 
 def new_key(comment: str) -> tuple[bytes, bytes]:
     """Create an ed25519 key pair in OpenSSH's format: the private key, and the public key as one line."""
-    from cryptography.hazmat.primitives import serialization
-    from cryptography.hazmat.primitives.asymmetric import ed25519
-
-    key = ed25519.Ed25519PrivateKey.generate()
+    key = Ed25519PrivateKey.generate()
     form = serialization.PrivateFormat.OpenSSH
     private = key.private_bytes(serialization.Encoding.PEM, form, serialization.NoEncryption())
     public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
@@ -59,10 +56,7 @@ def split_signature(signature: bytes, namespace: str) -> tuple[bytes, bytes]:
 
 def public_keys(texts: Sequence[str]) -> list[PublicKey]:
     """Return those of a plan's SSH public keys that runbook can have signed with."""
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
-    from cryptography.hazmat.primitives.serialization import load_ssh_public_key
-
-    keys = (load_ssh_public_key(text.encode()) for text in texts if text.startswith("ssh-ed25519 "))
+    keys = (serialization.load_ssh_public_key(text.encode()) for text in texts if text.startswith("ssh-ed25519 "))
     return [key for key in keys if isinstance(key, Ed25519PublicKey)]
 
 
@@ -73,8 +67,6 @@ def public_text(key: Key) -> str:
 
 def is_valid_signature(key: PublicKey, raw: bytes, data: bytes, namespace: str) -> bool:
     """Return True if this key made the raw signature of the data."""
-    from cryptography.exceptions import InvalidSignature
-
     try:
         key.verify(raw, signed_message(data, namespace))
     except InvalidSignature:
@@ -120,8 +112,6 @@ def _verify_with_keygen(data: bytes, signature: bytes, allowed: bytes, namespace
 
 def _require_working_keygen() -> None:
     """Raise Unavailable if ssh-keygen refuses a good signature. Its exit code does not tell a forgery from a fault."""
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
     key = Ed25519PrivateKey.generate()
     allowed = b"probe %s %s\n" % (_ALGORITHM, base64.b64encode(_public_blob(key)))
     principal, errors = _verify_with_keygen(b"", sign(b"", key, "probe"), allowed, "probe")
@@ -167,12 +157,8 @@ def _armor(blob: bytes) -> bytes:
 
 def load_key(file: Path) -> Key:
     """Return the Ed25519 key in an OpenSSH file without a passphrase. Raises UsageError."""
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-    from cryptography.hazmat.primitives.serialization import load_ssh_private_key
-
     try:
-        key = load_ssh_private_key(file.read_bytes(), None)
+        key = serialization.load_ssh_private_key(file.read_bytes(), None)
         if isinstance(key, Ed25519PrivateKey):
             return key
         why = "the key has another type"

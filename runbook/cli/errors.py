@@ -20,12 +20,11 @@ from runbook.base.suggestions import may_contradict
 from runbook.base.text import as_json, visible
 from runbook.base.waits import WAITS
 from runbook.cli.colour import colourise
+lazy from runbook.runs import crash_log
 
 
 def internal_error(error: BaseException) -> RunbookError:
     """Return the error for a bug outside a run, in the format of all other errors. Keep a report about it."""
-    from runbook.runs import crash_log
-
     crash_report = crash_log.write_report(error)
     details = f"; details are in {crash_report}" if crash_report else ""
     return RunbookError(

@@ -26,6 +26,8 @@ from runbook.cli.errors import (
     unwritable_output_error,
 )
 from runbook.cli.lazy_group import LazyGroup
+lazy from runbook.stores.copying import shared_copy
+lazy from runbook.view.progress import waiting
 
 
 @contextlib.contextmanager
@@ -165,14 +167,10 @@ def _remove_expired_copies() -> None:
     with contextlib.suppress(OSError, RuntimeError):  # an account may have no home
         state_directory.remove_abandoned_copies(state_directory.state_path())
         if (state_directory.state_path() / state_directory.COPIES).exists():
-            from runbook.stores.copying import shared_copy  # noqa: PLC0415 # slow to import
-
             shared_copy.remove_expired()
 
 
 def _print_warning(text: str) -> None:
-    from runbook.view.progress import waiting  # noqa: PLC0415 # slow to import
-
     waiting.say(sys.stderr, text)
 
 

@@ -15,6 +15,8 @@ import click
 from runbook.model.durations import parse_age
 from runbook.model.own_step import STEP_POINTS
 from runbook.model.times import TIME_EXAMPLES, NotATime, parse_time
+lazy from runbook.cli import name_completion
+lazy from runbook.planfile import snapshot_option
 
 ENDPOINT = click.option(
     "--endpoint",
@@ -49,8 +51,6 @@ STORE = click.argument("plan_or_url", metavar="PLAN|URL")
 
 def _complete_run_or_node(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     """Complete the ID of a run, or the name of a node."""
-    from runbook.cli import name_completion
-
     if param.name == "run":
         return name_completion.complete_run_ids(incomplete)
     return name_completion.complete_node_names(ctx, incomplete)
@@ -73,8 +73,6 @@ def _parse_snapshot_source(_ctx: click.Context, _param: click.Parameter, text: s
 
     An empty value is refused, because it comes from an unset variable, and must not fall back on the plan's source.
     """
-    from runbook.planfile import snapshot_option
-
     try:
         return "" if text is None else snapshot_option.make_absolute(text)
     except ValueError as error:

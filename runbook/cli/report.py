@@ -15,6 +15,7 @@ from runbook.guidance import approved_plan, run_selection
 from runbook.procedures.replay import replay
 from runbook.view.report import document as report_view
 from runbook.view.report import terminal
+lazy from runbook.view.report import html
 
 
 @click.command(epilog="Example: runbook report --output html > report.html")
@@ -39,8 +40,6 @@ def report(run: str | None, output: str) -> None:
     if output == "json":
         show(report_view.document(lines, history, plan), "", output)
     elif output == "html":
-        from runbook.view.report import html
-
         click.echo(html.render_page(report_view.gather_contents(lines, history, plan)), nl=False)
     elif sys.stdout.isatty():
         click.echo(visible(terminal.render_report(report_view.gather_contents(lines, history, plan), Screen.current())))

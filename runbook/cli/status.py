@@ -19,6 +19,7 @@ from runbook.model.plan import Plan
 from runbook.procedures.replay import replay_run
 from runbook.view import status as status_view
 from runbook.view.status_reading import StatusReading, watch_journal
+lazy from runbook.operate.adopt import status_from_hosts
 
 
 @click.command(epilog="Example: runbook status")
@@ -71,8 +72,6 @@ def _watch(name: str | None, run_id: str, *, from_hosts: bool) -> Generator[Stat
 
 
 def _watch_hosts(plan: Plan, run_id: str, *, needs_hosts: bool) -> Generator[StatusReading]:
-    from runbook.operate.adopt import status_from_hosts  # noqa: PLC0415 # SSH is slow to import
-
     if run_id:
         return status_from_hosts.watch_run(plan, run_id)
     return status_from_hosts.watch_plan(plan, needs_hosts=needs_hosts)

@@ -29,11 +29,10 @@ from runbook.triage.other_hosts import HostFinder
 from runbook.triage.report import TriageReport
 from runbook.triage.run import replay, run_triage
 from runbook.view.progress import waiting
+lazy from runbook.operate.planning.prepare import prepare_preview
 
 
 def _plan_digest(plan: Path) -> str:
-    from runbook.operate.planning.prepare import prepare_preview  # noqa: PLC0415 # slow to import
-
     return prepare_preview(planfile.load(plan, repairs=True)).digest
 
 

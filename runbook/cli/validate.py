@@ -14,6 +14,7 @@ from runbook.base.text import as_json, visible
 from runbook.cli.options import OUTPUT
 from runbook.planfile import load as planfile
 from runbook.planfile.problems import Problem
+lazy from runbook.guidance.ignored_checks import why_not_ignorable
 
 
 def find_problems(paths: Sequence[Path]) -> tuple[list[Problem], list[Problem]]:
@@ -29,10 +30,8 @@ def find_problems(paths: Sequence[Path]) -> tuple[list[Problem], list[Problem]]:
 def _why_not_ignorable(reference: str) -> str | None:
     """Return why this check cannot be ignored; None if it can be.
 
-    The import is inside the function, so that the steps and the checks are loaded only for a plan that names a check.
+    Passing on the lazy name itself would load the steps and the checks, even for a plan that names no check.
     """
-    from runbook.guidance.ignored_checks import why_not_ignorable  # noqa: PLC0415
-
     return why_not_ignorable(reference)
 
 

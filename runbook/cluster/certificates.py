@@ -7,13 +7,14 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING
+
+lazy from cryptography import exceptions, x509
+lazy from cryptography.hazmat.primitives.hashes import SHA256
+lazy from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_public_key
+lazy from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from runbook.base.untrusted import ParseError, brief
 from runbook.model.network_address import parse_ip_address
-
-if TYPE_CHECKING:
-    from cryptography import x509
 
 BACKDATED_SECONDS = 300
 """Seconds by which kubeadm dates a new certificate back. A clock that is further off makes a useless one."""
@@ -38,10 +39,6 @@ class Certificate:
 
 def parse_certificate(text: str) -> Certificate:
     """Parse the first certificate of a PEM text. Raises ParseError if there is none, or it is invalid."""
-    from cryptography import x509  # imported here: the preview lists the checks, but reads no certificate
-    from cryptography.hazmat.primitives.hashes import SHA256
-    from cryptography.x509.oid import NameOID
-
     try:
         parsed = x509.load_pem_x509_certificate(text.encode())
         return Certificate(
@@ -71,8 +68,6 @@ def is_issued_by(text: str, ca_pem: str) -> bool:
 
     Raises ParseError if one of them is invalid.
     """
-    from cryptography import exceptions, x509
-
     try:
         first, *intermediates = x509.load_pem_x509_certificates(text.encode())
         issuers = [*intermediates, *x509.load_pem_x509_certificates(ca_pem.encode())]
@@ -94,9 +89,6 @@ def parse_longest_lasting(text: str) -> Certificate:
 
 def public_keys(text: str) -> tuple[str, ...]:
     """Return the digests of the public keys in a PEM text, and of those in its certificates."""
-    from cryptography import exceptions, x509
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_pem_public_key
-
     try:
         keys = [load_pem_public_key(block.encode()) for block in _pem_blocks(text, "PUBLIC KEY")]
         keys += [
@@ -136,8 +128,6 @@ def _matches_dns_name(name: str, host: str) -> bool:
 
 
 def _alternative_names(extensions: x509.Extensions) -> tuple[str, ...]:
-    from cryptography import x509
-
     try:
         names = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
@@ -147,9 +137,6 @@ def _alternative_names(extensions: x509.Extensions) -> tuple[str, ...]:
 
 
 def _is_for_clients(extensions: x509.Extensions) -> bool:
-    from cryptography import x509
-    from cryptography.x509.oid import ExtendedKeyUsageOID
-
     try:
         usages = extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
     except x509.ExtensionNotFound:

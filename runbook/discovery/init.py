@@ -20,16 +20,7 @@ from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, com
 from runbook.base.ip_versions import with_port
 from runbook.base.text import visible
 from runbook.cluster.tools import tools_in_directory
-from runbook.discovery import (
-    backup_writer,
-    fresh_hosts,
-    own_addresses,
-    plan_writer,
-    settings,
-    shared_plan,
-    surveying,
-    worker_logins,
-)
+from runbook.discovery import backup_writer, own_addresses, plan_writer, settings, shared_plan, surveying, worker_logins
 from runbook.discovery.draft import Draft, StoredNodes, preview_command, run_command
 from runbook.discovery.empty_hosts import leading_to_fresh_hosts
 from runbook.discovery.origin import Origin
@@ -75,6 +66,7 @@ from runbook.survey.discovering import data
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.survey.moved_hosts import MovedHost
+lazy from runbook.discovery import fresh_hosts
 
 LOOKUP_TIMEOUT = 2.0
 """Seconds to resolve the addresses of silent hosts."""

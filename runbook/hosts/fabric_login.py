@@ -9,7 +9,10 @@ import subprocess
 import threading
 import time
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy import fabric
+lazy import paramiko
 
 from runbook.hosts import host_key_prompt, host_keys, login_errors
 from runbook.hosts.identities import Identity, open_identities
@@ -18,9 +21,6 @@ from runbook.hosts.route import Hop
 from runbook.hosts.settings import environment
 from runbook.hosts.transport_choice import can_use_other_method
 from runbook.model.trouble import HostFailure, HostFailureCause
-
-if TYPE_CHECKING:
-    import paramiko
 
 USER_TIMEOUT_MS = 5000
 """Milliseconds that sent data may stay unacknowledged before the kernel ends the connection."""
@@ -149,9 +149,6 @@ class _LoginAttempt:
 
     def log_in(self, sock: socket.socket | paramiko.Channel) -> Any:
         """Return the open connection."""
-        import fabric
-        import paramiko
-
         settings = self._hop.settings
         # lazy: a fabric.yaml on this machine must not change how hosts are reached
         config = fabric.Config(ssh_config=paramiko.SSHConfig(), lazy=True)
@@ -184,8 +181,6 @@ class _LoginAttempt:
 
     def _build_transport(self, sock: Any, disabled_algorithms: Any = None) -> paramiko.Transport:
         """Return a transport with the allowed algorithms that asks only for known key types, fastest cipher first."""
-        import paramiko
-
         transport: Any = paramiko.Transport(sock, disabled_algorithms=disabled_algorithms)
         transport._parse_disconnect = self._on_disconnect  # paramiko only logs the reason
         options = transport.get_security_options()
@@ -213,8 +208,6 @@ class _LoginAttempt:
 
     def authenticate(self, transport: paramiko.Transport) -> None:
         """Offer the keys, until the host accepts one or ends the connection."""
-        import paramiko
-
         self._has_offered_keys = True
         usable_keys = [
             identity.key for identity in self._keys if identity.key and (self._fabric_only or not identity.obstacle)
@@ -266,8 +259,6 @@ class _LoginAttempt:
 
     def _translate_error(self, error: Exception, *, got_banner: bool) -> Exception:
         """Return the error to raise: the cause, and whether another attempt may succeed."""
-        import paramiko
-
         hop = self._hop
         if isinstance(error, paramiko.ssh_exception.IncompatiblePeer):
             if not self._fabric_only:

@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+lazy import paramiko
+
 from runbook.hosts.route import Hop
 
 DEFAULT_KEY_NAMES = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk")
@@ -117,8 +119,6 @@ def _agent_identity(key: Any) -> Identity:
 
 def _load_private_key(file: Path) -> Identity:
     """Return the key in a file. A file that is missing, or is a public key, is no obstacle."""
-    import paramiko
-
     if not os.path.isfile(file) or _read_public_blob(file):
         return Identity()
     try:
@@ -145,8 +145,6 @@ def _read_public_blob(file: Path) -> bytes:
 @contextlib.contextmanager
 def _agent_keys(hop: Hop) -> Iterator[list[Any]]:
     """Yield the keys of the host's agent; none if it does not answer."""
-    import paramiko
-
     name = next(iter(hop.settings.values.get("identityagent", ())), "SSH_AUTH_SOCK")
     if name == "SSH_AUTH_SOCK" or (name.startswith("$") and not name.startswith("${")):
         path = os.environ.get(name.removeprefix("$"), "")

@@ -7,6 +7,8 @@ from dataclasses import replace
 from enum import Enum
 from pathlib import Path
 
+lazy import paramiko
+
 from runbook.base.text import printable
 from runbook.hosts.address import Address
 from runbook.hosts.known_hosts import is_private_key
@@ -53,8 +55,6 @@ class NeedsSsh(Exception):
 
 def connection_errors() -> tuple[type[Exception], ...]:
     """Return the exceptions that paramiko raises when a connection ends unexpectedly."""
-    import paramiko
-
     return paramiko.SSHException, EOFError, OSError
 
 

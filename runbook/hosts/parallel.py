@@ -431,7 +431,7 @@ def connect(targets: Sequence[Target], claim: Claim) -> SshHosts:
 
 def preconnect(targets: Sequence[Target]) -> None:
     """Start connecting to hosts for the next :func:`connect`: logging in takes a third of a second."""
-    import fabric  # noqa: F401 # imported once here, and not in all threads at the same time
+    import fabric  # noqa: F401, PLC0415 # imported once here, and not in all threads at the same time
 
     workers = [target for target in targets if isinstance(target.host, Worker)]
     nodes = [target for target in targets if not isinstance(target.host, Worker)]

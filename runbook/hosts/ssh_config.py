@@ -18,6 +18,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+lazy import paramiko
+
 SYSTEM_CONFIG = Path("/etc/ssh/ssh_config")
 MAX_INCLUDE_DEPTH = 16
 """Maximum depth of included files, as in OpenSSH. Deeper ones include each other in a circle."""
@@ -33,8 +35,6 @@ class UnusableConfig(Exception):
 
 def read_values(host: str, overrides: Mapping[str, str]) -> dict[str, list[str]]:
     """Return the host's values by keyword in lower case; those in ``overrides`` win. Raises :class:`UnusableConfig`."""
-    import paramiko
-
     config = paramiko.SSHConfig.from_text("".join(f"{keyword} {value}\n" for keyword, value in overrides.items()))
     tokens = {
         "%%": "%",
@@ -62,8 +62,6 @@ def _flatten_file(
     file: Path, base: Path, tokens: Mapping[str, str], outer_match: str = "", depth: int = 0
 ) -> Iterator[str]:
     """Yield the file's lines, with included files in their place, for hosts that match ``outer_match``."""
-    import paramiko
-
     if depth > MAX_INCLUDE_DEPTH:
         raise UnusableConfig(f"{file}: Include is nested more than {MAX_INCLUDE_DEPTH} levels deep")
     current_match = outer_match

@@ -13,13 +13,12 @@ import secrets
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache
-from typing import TYPE_CHECKING
+
+lazy from cryptography.hazmat.primitives.asymmetric import ec
+lazy from cryptography.hazmat.primitives.ciphers import Cipher, CipherContext, algorithms, modes
+lazy from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from runbook.base.untrusted import ParseError
-
-if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
-    from cryptography.hazmat.primitives.ciphers import CipherContext
 
 _MAGIC = b"Salted__"
 _SALT_BYTES = 8
@@ -30,13 +29,11 @@ _KEY_LOCK = threading.Lock()
 
 
 @cache
-def _generate_private_key() -> EllipticCurvePrivateKey:
-    from cryptography.hazmat.primitives.asymmetric import ec
-
+def _generate_private_key() -> ec.EllipticCurvePrivateKey:
     return ec.generate_private_key(ec.SECP256R1())
 
 
-def _private_key() -> EllipticCurvePrivateKey:
+def _private_key() -> ec.EllipticCurvePrivateKey:
     """Return the one key of all threads. It stays in this process's memory, so nobody can decrypt a recording later."""
     with _KEY_LOCK:
         return _generate_private_key()
@@ -44,8 +41,6 @@ def _private_key() -> EllipticCurvePrivateKey:
 
 def public_key() -> str:
     """Return this process's public key, as PEM."""
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-
     return _private_key().public_key().public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo).decode()
 
 
@@ -53,8 +48,6 @@ class StreamCipher:
     """The cipher of one shell on a host. Raises ParseError if the host's public key, in base64, is invalid."""
 
     def __init__(self, host_public_key: str) -> None:
-        from cryptography.hazmat.primitives.asymmetric import ec
-
         try:
             point = base64.b64decode(host_public_key, validate=True)[-_POINT_BYTES:]
             key = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), point)
@@ -84,7 +77,5 @@ class StreamCipher:
 
     def _make_keystream(self, salt: bytes) -> CipherContext:
         """Return the cipher of one transfer. In counter mode, encrypting and decrypting are the same operation."""
-        from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
-
         key_and_counter = hashlib.pbkdf2_hmac("sha256", self._secret, salt, iterations=1, dklen=48)
         return Cipher(algorithms.AES(key_and_counter[:32]), modes.CTR(key_and_counter[32:])).encryptor()

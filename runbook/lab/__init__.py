@@ -6,19 +6,6 @@ lab are in one pid namespace; its first process is the *holder*. All mounts are 
 links in separate network namespaces. When the holder ends, the kernel removes the whole lab.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from runbook.lab.lab import Lab as Lab
+lazy from runbook.lab.lab import Lab
 
 __all__ = ["Lab"]
-
-
-def __getattr__(name: str) -> Any:  # imported on first use, to keep the command line's --help fast
-    if name == "Lab":
-        from runbook.lab.lab import Lab
-
-        return Lab
-    raise AttributeError(name)

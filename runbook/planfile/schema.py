@@ -8,7 +8,10 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from jsonschema import Draft202012Validator, FormatChecker, ValidationError, validators
+lazy from jsonschema.protocols import Validator
 
 from runbook.base.redaction.typed import mask_input
 from runbook.base.suggestions import closest_word
@@ -16,10 +19,6 @@ from runbook.planfile.formats import FORMATS
 from runbook.planfile.problems import KeyPath, quote_value
 from runbook.planfile.writer import MODELINE
 from runbook.planfile.yaml_tree import Fault, Scalar, Sequence, Tree, find_position, look_up
-
-if TYPE_CHECKING:
-    from jsonschema import ValidationError
-    from jsonschema.protocols import Validator
 
 Schema = Mapping[str, Any]
 
@@ -125,9 +124,7 @@ def _convert_scalar(node: Scalar, types: tuple[str, ...]) -> str | int | bool | 
 
 @cache
 def validator(kind: str) -> Validator:
-    """Return the validator. jsonschema is imported here because only reading a plan needs it."""
-    from jsonschema import Draft202012Validator, FormatChecker, validators
-
+    """Return the validator."""
     checker = FormatChecker(formats=())
     for name, value_format in FORMATS.items():
         checker.checkers[name] = (_as_format_checker(value_format.check), (ValueError,))

@@ -21,6 +21,9 @@ from runbook.procedures.etcd.procedure import FRESH_HOSTS_NAME, NEW_ADDRESSES_NA
 from runbook.procedures.etcd.steps.protect import with_edit_steps
 from runbook.procedures.own_steps import with_own_steps
 from runbook.runs import migrations
+lazy from runbook.procedures.etcd.fresh.procedure import ON_FRESH_HOSTS
+lazy from runbook.procedures.etcd.moving.procedure import AT_NEW_ADDRESSES
+lazy from runbook.procedures.etcd.repair import renewal, sequence
 
 RESTORE = PROCEDURE
 
@@ -62,8 +65,6 @@ def procedure_of_run(header: Mapping[str, Any]) -> Procedure:
             next=("runbook runs",),
         )
     if repairs and migrations.renews_before_any_restart(header):
-        from runbook.procedures.etcd.repair import renewal
-
         return renewal.in_legacy_order(procedure)
     return procedure
 
@@ -90,18 +91,12 @@ def known_checks() -> Mapping[str, Check]:
 def _restore_named(name: object) -> Procedure:
     """Return the restore with this name; the usual one for any other name."""
     if name == FRESH_HOSTS_NAME:
-        from runbook.procedures.etcd.fresh.procedure import ON_FRESH_HOSTS
-
         return ON_FRESH_HOSTS
     if name == NEW_ADDRESSES_NAME:
-        from runbook.procedures.etcd.moving.procedure import AT_NEW_ADDRESSES
-
         return AT_NEW_ADDRESSES
     return WITH_UNITS if name == WITH_UNITS.name else RESTORE
 
 
 @cache
 def _repair_procedure(repairs: tuple[Repair, ...], nodes: tuple[str, ...], stacked: bool = True) -> Procedure:
-    from runbook.procedures.etcd.repair import sequence
-
     return sequence.build_procedure(repairs, nodes, stacked=stacked)

@@ -14,6 +14,7 @@ from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
+lazy from importlib import metadata
 
 from runbook.base import formats, one_file
 from runbook.base.errors import NextStep
@@ -77,8 +78,6 @@ def _identify_one_file() -> dict[str, str]:
 
 def _read_direct_url() -> dict[str, str]:
     """Read pip's record of the wheel, archive or repository that it installed (PEP 610)."""
-    from importlib import metadata
-
     try:
         text = metadata.distribution(DISTRIBUTION).read_text("direct_url.json")
     except metadata.PackageNotFoundError:

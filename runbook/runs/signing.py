@@ -16,12 +16,12 @@ import os
 import re
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from cryptography.exceptions import InvalidSignature
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
 from runbook.base.files import read_regular_file, replace_file
-
-if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 KEY_FILE = "engine.key"
 """The private key's file in the run's directory on the responder's machine, mode 0600."""
@@ -48,8 +48,6 @@ class SigningKey:
 
     def __init__(self, private_key: bytes) -> None:
         """Load an Ed25519 private key from its 32 bytes. Raises ValueError if they are invalid."""
-        from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
         self._key: Ed25519PrivateKey = Ed25519PrivateKey.from_private_bytes(private_key)
         self.public_key = base64.b64encode(self._key.public_key().public_bytes_raw()).decode()
 
@@ -87,9 +85,6 @@ def find_checksum_fault(text: bytes) -> str | None:
 
 def is_signed_by(text: bytes, public_key: str) -> bool:
     """Return True if the line's text was signed with the private half of this key."""
-    from cryptography.exceptions import InvalidSignature
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
-
     match = _SIGNED_LINE.fullmatch(text)
     if match is None or not is_public_key(public_key):
         return False

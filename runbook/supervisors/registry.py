@@ -9,14 +9,13 @@ from dataclasses import replace
 
 from runbook.model.step import Target
 from runbook.supervisors.base import DataMovingSupervisor, EditingSupervisor, Supervisor
+lazy from runbook.supervisors.mixed import MixedSupervisor
+lazy from runbook.supervisors.static_pods.supervisor import StaticPods
+lazy from runbook.supervisors.systemd.supervisor import Units
 
 
 def supervisor(target: Target) -> Supervisor:
     """Return the supervisor of this host's services."""
-    from runbook.supervisors.mixed import MixedSupervisor
-    from runbook.supervisors.static_pods.supervisor import StaticPods
-    from runbook.supervisors.systemd.supervisor import Units
-
     units = target.plan.unit_services(target.node)
     pods = target.plan.pod_services(target.node)
     if units and pods:
@@ -26,9 +25,6 @@ def supervisor(target: Target) -> Supervisor:
 
 def editors(target: Target) -> list[EditingSupervisor]:
     """Return each supervisor of the host for a repair, etcd's first. Each knows only its own services."""
-    from runbook.supervisors.static_pods.supervisor import StaticPods
-    from runbook.supervisors.systemd.supervisor import Units
-
     supervisors: list[EditingSupervisor] = []
     if units := target.plan.unit_services(target.node):
         supervisors.append(Units(_with_only(target, units)))

@@ -17,7 +17,6 @@ from runbook.checks.preflight.members import ControlPlaneNodes
 from runbook.checks.preflight.revision_bump import Bump
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.repair.hosts import RepairRoom
-from runbook.checks.runner import inspect
 from runbook.guidance.findings import drop_follow_on_findings
 from runbook.hosts.parallel import connect
 from runbook.model.check import Check
@@ -25,7 +24,6 @@ from runbook.model.finding import Finding, Severity, TriageAdvice
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Target
 from runbook.model.transport import READ_ONLY_CLAIM
-from runbook.operate.planning.run_inputs import inputs_from_plan
 from runbook.planfile import load as planfile
 from runbook.planfile.builder import naming_timeout_option
 from runbook.procedures.registry import procedure_for_plan
@@ -37,6 +35,8 @@ from runbook.triage.grouping import merge_sentences
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, by_hand
 from runbook.triage.ways.investigate import Investigate
+lazy from runbook.checks.runner import inspect
+lazy from runbook.operate.planning.run_inputs import inputs_from_plan
 
 _BRIEF_CHECKS = (DiskSpace, RepairRoom, EtcdVersion, ControlPlaneNodes)
 """For a plan that the verdict does not show. They are quick, and no problem of the cluster tells their answer."""

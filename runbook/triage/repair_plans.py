@@ -12,7 +12,6 @@ from runbook import __version__
 from runbook.base.errors import NextStep, RunbookError
 from runbook.base.files import replace_file
 from runbook.base.text import listed
-from runbook.discovery import repair_writer
 from runbook.discovery.draft import Draft
 from runbook.discovery.output_file import find_free_name, write
 from runbook.model import repair_order
@@ -27,6 +26,7 @@ from runbook.triage.deletions import choose_history_keeper
 from runbook.triage.plan_checks import PlanChecks, has_unignorable
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand
+lazy from runbook.discovery import repair_writer
 
 DigestFunction = Callable[[Path], str]
 """Returns the digest that `preview` prints for a plan file."""

@@ -15,8 +15,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from urllib.parse import unquote
 
-from nacl.exceptions import CryptoError
-from nacl.secret import SecretBox
+lazy from nacl.exceptions import CryptoError
+lazy from nacl.secret import SecretBox
 
 from runbook.base import formats
 from runbook.base.errors import Refused

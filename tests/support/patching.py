@@ -6,6 +6,7 @@ import functools
 import importlib
 import pkgutil
 import sys
+from types import LazyImportType, ModuleType
 from typing import Any
 
 import pytest
@@ -35,4 +36,11 @@ def _load() -> None:
     """Import the whole program: a module that came later would keep the replaced name for all further tests."""
     for module in pkgutil.walk_packages(runbook.__path__, "runbook."):
         if not module.name.startswith("runbook.lab") and not module.name.endswith("__main__"):
-            importlib.import_module(module.name)
+            _resolve_lazy_imports(importlib.import_module(module.name))
+
+
+def _resolve_lazy_imports(module: ModuleType) -> None:
+    """A lazy name that is first used during a test would also keep the replacement."""
+    for name, value in list(vars(module).items()):
+        if isinstance(value, LazyImportType):
+            getattr(module, name)

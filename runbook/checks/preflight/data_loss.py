@@ -44,7 +44,7 @@ from runbook.model.recovery_report import Note, RecoveryReport
 from runbook.model.stakes import CHANGED_NODES, Stakes
 from runbook.sources import newer_copies
 from runbook.sources.newer_places import rank_source_warning
-from runbook.stores.catalogue import CLOCK_TOLERANCE
+from runbook.sources.snapshot_time import file_date, find_snapshot_time
 from runbook.stores.sidecar import is_name
 
 
@@ -393,26 +393,11 @@ def _describe_unseen_writes(plan: Plan, members: RunningMembers) -> str:
     return ""
 
 
-def find_snapshot_time(content: Content, latest: float) -> tuple[float, bool]:
-    """Return when the snapshot was taken, in seconds since 1970, and whether that is only the file's date.
-
-    Its Leases decide, unless they are after ``latest``: then a node's clock is ahead.
-    """
-    if 0 < content.renewed <= latest + CLOCK_TOLERANCE.total_seconds():
-        return min(content.renewed, latest), False
-    return _file_date(content), True
-
-
 def find_time_of_data(plan: Plan, content: Content, now: float) -> float:
     """Return the time of the restored data, as the loss names it, in seconds since 1970; 0 if it is unknown."""
     if report := plan.as_restore.snapshot.recovery_report:
         return _date_built_snapshot({note["id"]: note["data"] for note in report.notes}, content, now).timestamp
     return _date_snapshot_file(plan, content, now).timestamp
-
-
-def _file_date(content: Content) -> float:
-    """Return when the file was last written, in seconds since 1970."""
-    return content.touched[3] / 1e9
 
 
 def _date_snapshot_file(plan: Plan, content: Content, now: float) -> _RestoredData:
@@ -421,7 +406,7 @@ def _date_snapshot_file(plan: Plan, content: Content, now: float) -> _RestoredDa
     Only runbook's own snapshots have a file date that can be trusted, because a download gives them the date in their
     sidecar.
     """
-    latest = _file_date(content) if is_name(plan.as_restore.snapshot.name) else now
+    latest = file_date(content) if is_name(plan.as_restore.snapshot.name) else now
     timestamp, is_file_date = find_snapshot_time(content, latest)
     evidence = "the file's date, which copying may have changed" if is_file_date else "its Leases"
     return _RestoredData(

@@ -15,8 +15,8 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from cryptography.hazmat.primitives.padding import PKCS7
-from nacl.exceptions import CryptoError
-from nacl.secret import SecretBox
+lazy from nacl.exceptions import CryptoError
+lazy from nacl.secret import SecretBox
 
 from runbook.base.errors import Refused, UsageError
 from runbook.base.files import decode_text

@@ -17,12 +17,12 @@ from runbook.etcd_files.format.content import Content, read_open
 from runbook.members.recovery.disks import Disk, in_parallel
 from runbook.members.recovery.raft_order import Standing
 from runbook.members.recovery.rebuild import open_database
-from runbook.members.recovery.sources import build_from_members, build_from_snapshot
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST, with_option
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import copy_from_content
+lazy from runbook.members.recovery.sources import build_from_members, build_from_snapshot
 
 
 @dataclass(frozen=True)

@@ -27,7 +27,7 @@ from runbook.model.recovery_url import is_choice_left_open, suggest_store_url
 from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import RunInputs
 from runbook.model.transport import READ_ONLY_CLAIM
-from runbook.operate.snapshots import point_in_time_copy, recovered_snapshot
+from runbook.operate.snapshots import point_in_time_copy
 from runbook.operate.snapshots.private_keys import load_keys_if_encrypted, load_private_keys
 from runbook.operate.snapshots.store_selection import (
     caching_downloads,
@@ -59,6 +59,7 @@ from runbook.stores.copying import shared_copy
 from runbook.supervisors.kubeadm import new_manifests
 from runbook.supervisors.kubeadm.stored_bundle import find_first_that_fits, read_for_new_machines
 from runbook.view.progress import waiting
+lazy from runbook.operate.snapshots import recovered_snapshot
 
 _FILE_KIND_SCRIPT = Script(
     "snapshot.KIND", f'f=$1; [ ! -d "$f" ] || echo directory; [ -f "$f" ] || exit 0{file_kind.LOOK_SCRIPT}'

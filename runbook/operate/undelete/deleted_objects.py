@@ -25,7 +25,6 @@ from runbook.model.sequels import ask_one
 from runbook.model.states import FINISHED
 from runbook.model.step import Command, Effect, Result, RunInputs, Target
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
-from runbook.operate.undelete import deleted_copies
 from runbook.operate.undelete.deletion_choice import DeletionChooser
 from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.operate.undelete.earlier_states import RevertReader
@@ -37,6 +36,7 @@ from runbook.supervisors.registry import supervisor
 from runbook.undelete import cluster_objects
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.reading import ObjectReader
+lazy from runbook.operate.undelete import deleted_copies
 
 _NEEDS_BACKUP_TEXT = (
     "etcd forgets a deleted object at its next compaction, after five to ten minutes. If the name is right, take the "

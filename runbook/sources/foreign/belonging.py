@@ -6,7 +6,9 @@ import contextlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography import x509
+lazy from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from runbook.base.text import listed, printable
 from runbook.cluster.identity import ClusterMarks
@@ -91,9 +93,6 @@ def find_objection(content: Content, members: Iterable[Node], cas: Iterable[str]
 
 def public_keys(texts: Iterable[str]) -> frozenset[bytes]:
     """Return the certificates' public keys, because a renewed CA keeps its key."""
-    from cryptography import x509
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-
     keys = set()
     for text in texts:
         with contextlib.suppress(ValueError, UnsupportedAlgorithm):

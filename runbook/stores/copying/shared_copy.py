@@ -27,10 +27,11 @@ from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 from runbook.base import scratch
 from runbook.base.files import replace_file
 from runbook.base.state_directory import COPIES, state_path
-from runbook.hosts.upload import SourceError
 from runbook.model.plan import Plan
-from runbook.stores.copying import boot_key, spare_keys
+from runbook.stores.copying import boot_key
 from runbook.stores.copying.on_host import BLOCK, checksum
+lazy from runbook.hosts.upload import SourceError
+lazy from runbook.stores.copying import spare_keys
 
 MAX_AGE = 24 * 3600
 """Seconds after a screen has last named a copy, at which it is given up."""

@@ -8,6 +8,11 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+lazy from botocore.config import Config
+lazy from botocore.configprovider import ConfiguredEndpointProvider, ConstantProvider
+lazy from botocore.exceptions import ConfigParseError, MissingDependencyException, ProfileNotFound
+lazy from botocore.session import Session
+
 from runbook.stores.base import StoreTrouble, server_message
 
 CREDENTIALS = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (AWS_SESSION_TOKEN), or AWS_PROFILE, or the machine's role"
@@ -20,11 +25,6 @@ class Profile:
 
     def __init__(self, url: str, env: Mapping[str, str]) -> None:
         """Read the profile. Raises StoreTrouble if it is missing, or if a file is invalid."""
-        from botocore.config import Config
-        from botocore.configprovider import ConstantProvider
-        from botocore.exceptions import ConfigParseError, ProfileNotFound
-        from botocore.session import Session
-
         chosen = env.get("AWS_PROFILE") or env.get("AWS_DEFAULT_PROFILE") or None
         config, credentials = _find_files(env)
         self.name = chosen or "default"
@@ -48,8 +48,6 @@ class Profile:
 
     def endpoint(self) -> str:
         """Return the endpoint for S3, or "". Raises StoreTrouble."""
-        from botocore.configprovider import ConfiguredEndpointProvider
-
         if self._session.get_config_variable("ignore_configured_endpoint_urls"):
             return ""
         try:
@@ -77,8 +75,6 @@ class Profile:
         }
 
     def _advise(self, error: Exception) -> str:
-        from botocore.exceptions import MissingDependencyException
-
         if isinstance(error, MissingDependencyException):  # a profile from `aws login` needs a compiled extension
             export = f"aws configure export-credentials --format env{self._profile_option}"
             return f'take the keys from the aws command: eval "$({export})"'

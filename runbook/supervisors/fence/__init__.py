@@ -14,6 +14,8 @@ from runbook.cluster import repair_files
 from runbook.cluster.commands import judge_no_output, path_in_run_dir, script, script_probe
 from runbook.model.step import Action, Command, Probe, Target
 from runbook.supervisors.registry import editors
+lazy from runbook.supervisors.systemd import unit
+lazy from runbook.supervisors.systemd.supervisor import Units
 
 KEEPALIVED = "keepalived.service"
 HANDOVER_SECONDS = 10
@@ -28,8 +30,6 @@ LIFT_SCRIPT = load(__file__, "lift", "fence.LIFT")
 
 def fence_host(target: Target) -> list[Action]:
     """Return the actions that fence the host. The API server stops before etcd."""
-    from runbook.supervisors.systemd.supervisor import Units
-
     services = [command for editor in reversed(editors(target)) for command in editor.fence()]
     if not target.node.is_api_host:
         return services
@@ -66,8 +66,6 @@ def held_addresses(target: Target, *endpoints: str) -> Command:
 
 
 def _fence_paths(target: Target, only_own: bool) -> tuple[str, ...]:
-    from runbook.supervisors.systemd import unit
-
     manifests = target.node.paths.manifests if target.plan.pod_services(target.node) else ""
     return manifests, unit.DIRECTORY, repair_files.fenced_by_run(target) if only_own else ""
 

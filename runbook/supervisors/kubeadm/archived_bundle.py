@@ -10,7 +10,7 @@ import contextlib
 import posixpath
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import IO, TYPE_CHECKING
+from typing import IO
 
 from runbook.base.errors import Refused
 from runbook.base.text import list_first_few, listed, printable
@@ -31,9 +31,7 @@ from runbook.supervisors.kubeadm.lost_host import BY_HAND
 from runbook.supervisors.kubeadm.needs import NeedKind
 from runbook.supervisors.static_pods import host_config
 from runbook.supervisors.static_pods.blank_host import KUBEADM_DIRECTORY
-
-if TYPE_CHECKING:
-    from runbook.supervisors.kubeadm.scattered_keys import FoundKeys
+lazy from runbook.supervisors.kubeadm import scattered_keys
 
 WITHOUT_KEYS = (
     "without them, the snapshot still has every object: make a new cluster with `kubeadm init`, and restore into it "
@@ -98,14 +96,14 @@ def _find_missing_keys(bundle: Bundle) -> list[str]:
     return [need.path for need in needs.missing_files(bundle) if not need.pod]
 
 
-def _identify_keys(files: Sequence[File], snapshot: IO[bytes]) -> FoundKeys:
-    from runbook.supervisors.kubeadm import scattered_keys
-
+def _identify_keys(files: Sequence[File], snapshot: IO[bytes]) -> scattered_keys.FoundKeys:
     unsorted = Bundle("", Paths().manifests, tuple(files), "")
     return scattered_keys.identify(files, fit.read_published_cas(_index(unsorted, snapshot)))
 
 
-def _bundle_of_scattered_keys(store: Store, found: FoundKeys, files: Sequence[File], snapshot: IO[bytes]) -> Bundle:
+def _bundle_of_scattered_keys(
+    store: Store, found: scattered_keys.FoundKeys, files: Sequence[File], snapshot: IO[bytes]
+) -> Bundle:
     """Put the keys where the manifests expect them, among the other files of their copy of /etc/kubernetes."""
     folders = dict.fromkeys(posixpath.dirname(file.path).lstrip("/") or store.url for file in found.files.values())
     name = printable(listed(f"{folder}/" for folder in folders))
@@ -120,16 +118,16 @@ def _bundle_of_scattered_keys(store: Store, found: FoundKeys, files: Sequence[Fi
     return replace(_make_bundle(name, placed, snapshot), search_notes=tuple(notes))
 
 
-def _describe_taken(found: FoundKeys) -> str:
+def _describe_taken(found: scattered_keys.FoundKeys) -> str:
     return printable(", ".join(f"{name} from {file.path.lstrip('/')}" for name, file in found.files.items()))
 
 
-def _describe_passed_over(found: FoundKeys) -> list[str]:
+def _describe_passed_over(found: scattered_keys.FoundKeys) -> list[str]:
     others = [text.lstrip("/") for text in found.passed_over]
     return [printable(f"these files were passed over: {list_first_few(others, 10)}")] if others else []
 
 
-def _no_keys_error(store: Store, found: FoundKeys, faults: Sequence[str]) -> NoKeys:
+def _no_keys_error(store: Store, found: scattered_keys.FoundKeys, faults: Sequence[str]) -> NoKeys:
     saw = [f"{store.url} has no bundle of this snapshot's cluster, and no copy of {PKI}"]
     do = f"if an old control plane's disk or any backup still has {PKI}, put that beside the snapshot"
     do += ", as a folder or packed"

@@ -10,6 +10,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from cryptography.exceptions import UnsupportedAlgorithm
+lazy from cryptography import x509
+lazy from cryptography.hazmat.primitives import serialization
 
 from runbook.base.errors import Refused
 from runbook.base.text import printable, utc
@@ -114,9 +116,6 @@ def _key_pair_faults(plane: ControlPlane, excused: Sequence[str]) -> Iterator[st
     Each private key must be readable, and must belong to its certificate or to sa.pub. Each certificate must be valid
     now.
     """
-    from cryptography import x509
-    from cryptography.hazmat.primitives import serialization
-
     for name in ("ca", "front-proxy-ca", "etcd/ca", "sa"):
         if f"{plane.pki}/{name}.key" in excused:
             continue
@@ -153,8 +152,6 @@ def _is_trusted(pem: bytes, trusted: bytes) -> bool:
 
     Only the keys are compared, because a renewed CA has a new certificate but keeps its key.
     """
-    from cryptography import x509
-
     try:
         first, *_ = x509.load_pem_x509_certificates(pem)
         return any(

@@ -18,7 +18,8 @@ from runbook.stores import bundles
 from runbook.stores.base import Store
 from runbook.stores.sealing import Locked, Unsealable
 from runbook.stores.sidecar import Sidecar, StoredBundle
-from runbook.supervisors.kubeadm import archived_bundle, comparison, control_plane, fit, needs
+from runbook.supervisors.kubeadm import comparison, control_plane, fit, needs
+lazy from runbook.supervisors.kubeadm import archived_bundle
 
 
 def read_for_new_machines(

@@ -12,7 +12,10 @@ import hashlib
 import re
 from collections.abc import Callable, Iterable, Mapping
 from importlib import resources
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from jinja2 import Environment, FunctionLoader, StrictUndefined
+lazy from markupsafe import Markup
 
 from runbook.base.text import duration, format_timestamp, printable
 from runbook.model.run_status import RunStatus
@@ -21,9 +24,6 @@ from runbook.view.preview.follow_up import describe_task
 from runbook.view.report import loss_text
 from runbook.view.report.chart import build_chart
 from runbook.view.report.markdown import list_details
-
-if TYPE_CHECKING:
-    from jinja2 import Environment
 
 TITLES = {
     RunStatus.PLANNED: "Not started",
@@ -61,8 +61,6 @@ OPEN_STATES = (
 
 def make_environment(load: Callable[[str], str]) -> Environment:
     """Return jinja2's environment for a page: every value is escaped. ``load`` returns a template by its name."""
-    from jinja2 import Environment, FunctionLoader, StrictUndefined
-    from markupsafe import Markup
 
     def make_printable(value: object) -> object:
         """Remove control characters, which no escaping makes harmless."""

@@ -81,6 +81,22 @@ def test_the_readers_of_a_run_import_nothing_that_drives_or_draws_one(tmp_path: 
     assert {name for name in imported if name.startswith("runbook.checks.")} == {"runbook.checks.waiting"}
 
 
+@pytest.mark.parametrize(
+    ("module", "unneeded"),
+    [
+        ("cli.snapshot.push", {"runbook.checks", "runbook.procedures", "runbook.hosts.connection", "nacl"}),
+        ("cli.snapshot.fetch", {"runbook.checks", "runbook.procedures", "runbook.hosts.connection", "nacl"}),
+        ("cli.triage", {"runbook.engine", "runbook.discovery.fresh_hosts", "nacl"}),
+        ("stores.providers.aws_profile", {"botocore"}),
+    ],
+    ids=["push", "fetch", "triage", "aws"],
+)
+def test_what_only_some_cases_need_is_imported_lazily(module: str, unneeded: set[str]) -> None:
+    argv = [sys.executable, "-c", f"import sys, runbook.{module}; print(*sys.modules)"]
+    imported = set(subprocess.run(argv, capture_output=True, text=True, check=True).stdout.split())
+    assert not imported & unneeded
+
+
 def test_each_check_id_that_the_readers_look_for_is_that_of_a_check() -> None:
     ids = {value for name, value in vars(check_ids).items() if name.isupper() and isinstance(value, str)}
     assert ids - set(known_checks()) == {check_ids.LOCAL_FILES, check_ids.LOCAL_FILES_TITLE}

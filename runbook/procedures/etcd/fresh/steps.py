@@ -20,6 +20,7 @@ from runbook.procedures.etcd.fresh.quota import probe_within_quota
 from runbook.procedures.etcd.member_probes import probe_planned_members
 from runbook.procedures.etcd.steps import outage, prepare, verify
 from runbook.supervisors.kubeadm import new_machine, registration
+lazy from runbook.procedures.etcd.check_lists import ON_FRESH_HOSTS
 
 MOVE_ENDPOINT = Script("fresh.MOVE_ENDPOINT", PATIENTLY + load(__file__, "move_endpoint"))
 REMOVE_NODES = Script("fresh.REMOVE_NODES", PATIENTLY + load(__file__, "remove_nodes"))
@@ -34,8 +35,6 @@ class CheckMachines(prepare.CheckEverything, id="CheckMachines"):
 
     @property
     def checks(self) -> CheckList:
-        from runbook.procedures.etcd.check_lists import ON_FRESH_HOSTS
-
         return ON_FRESH_HOSTS
 
 

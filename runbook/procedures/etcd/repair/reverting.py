@@ -22,6 +22,8 @@ from runbook.procedures.etcd.repair import scripts
 from runbook.procedures.etcd.repair.base import RepairGroup, RepairStep
 from runbook.supervisors.kubeadm.reverting import exchange
 from runbook.supervisors.mixed import in_turn
+lazy from runbook.checks.facts.cluster import parse_cluster_view
+lazy from runbook.checks.repair.former_manifests import find_restart_objections
 
 _HAD_QUORUM_MARKER, _SERVED_MARKER = "had-quorum", "served"
 """Files of the run: before the stop, some member was healthy; this host worked."""
@@ -129,9 +131,6 @@ def _probe_restart_keeps_quorum(target: Target) -> Probe:
 
     One of them may have failed since the checks ran.
     """
-    from runbook.checks.facts.cluster import parse_cluster_view
-    from runbook.checks.repair.former_manifests import find_restart_objections
-
     if not target.node.is_member:
         return EMPTY_PROBE
 

@@ -51,6 +51,7 @@ from runbook.procedures.etcd.repair.history import KeepHistory
 from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
 from runbook.procedures.etcd.steps.verify import VerifyCluster
 from runbook.supervisors.registry import editor
+lazy from runbook.procedures.etcd.repair.check_lists import REPAIR, REPAIRED, REVERT, UNDELETE, UNDELETED
 
 PROCEDURE_NAME = "kubeadm-repair"
 """The name in the journal. A release without repairs does not know it, and so refuses to continue the run."""
@@ -77,8 +78,6 @@ class CheckRepair(CheckEverything, id="CheckRepair"):
 
     @property
     def checks(self) -> CheckList:
-        from runbook.procedures.etcd.repair.check_lists import REPAIR
-
         return REPAIR
 
 
@@ -119,8 +118,6 @@ class VerifyRepair(VerifyCluster, id="VerifyRepair"):
 
     @property
     def checks(self) -> CheckList:
-        from runbook.procedures.etcd.repair.check_lists import REPAIRED
-
         return REPAIRED
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
@@ -138,8 +135,6 @@ class CheckUndelete(CheckEverything, id="CheckUndelete"):
 
     @property
     def checks(self) -> CheckList:
-        from runbook.procedures.etcd.repair.check_lists import UNDELETE
-
         return UNDELETE
 
 
@@ -152,8 +147,6 @@ class VerifyUndelete(VerifyCluster, id="VerifyUndelete"):
 
     @property
     def checks(self) -> CheckList:
-        from runbook.procedures.etcd.repair.check_lists import UNDELETED
-
         return UNDELETED
 
 
@@ -162,8 +155,6 @@ class CheckRevert(CheckEverything, id="CheckRevert"):
 
     @property
     def checks(self) -> CheckList:
-        from runbook.procedures.etcd.repair.check_lists import REVERT
-
         return REVERT
 
 

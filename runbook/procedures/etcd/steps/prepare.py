@@ -11,6 +11,7 @@ from runbook.model.services import API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import EMPTY_PROBE, Action, Effect, Phase, Probe, Step, Target, Upload
 from runbook.procedures.etcd import cluster, data, host, new_directory, old_data, source_snapshot
 from runbook.supervisors.registry import supervisor
+lazy from runbook.procedures.etcd.check_lists import BEFORE_LATE_ROLLBACK, BEFORE_OUTAGE, PREFLIGHT
 
 STAGED_FILES = ("snapshot.db", "snapshot.db.proven", "snapshot.json", "living.json", "tools", *kept_server.KEPT_FILES)
 """The files that `StageSnapshot` leaves on a host."""
@@ -30,8 +31,6 @@ class CheckEverything(CheckStep, id="CheckEverything"):
 
     @property
     def checks(self) -> CheckList:
-        from runbook.procedures.etcd.check_lists import PREFLIGHT
-
         return PREFLIGHT
 
 
@@ -143,8 +142,6 @@ class CheckWayBack(CheckStep, id="CheckWayBack"):
 
     @property
     def checks(self) -> CheckList:
-        from runbook.procedures.etcd.check_lists import BEFORE_LATE_ROLLBACK
-
         return BEFORE_LATE_ROLLBACK
 
 
@@ -235,8 +232,6 @@ class CheckPrepared(CheckStep, id="CheckPrepared"):
 
     @property
     def checks(self) -> CheckList:
-        from runbook.procedures.etcd.check_lists import BEFORE_OUTAGE
-
         return BEFORE_OUTAGE
 
 

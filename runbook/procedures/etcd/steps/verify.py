@@ -8,6 +8,7 @@ from runbook.model.check import CheckList, CheckStep
 from runbook.model.services import API_SERVER
 from runbook.model.step import Action, Effect, Phase, Probe, Scope, Step, Target
 from runbook.procedures.etcd import cluster, host
+lazy from runbook.procedures.etcd import check_lists
 
 
 class RestartKubelets(Step, id="RestartKubelets"):
@@ -64,9 +65,7 @@ class VerifyCluster(CheckStep, id="VerifyCluster"):
 
     @property
     def checks(self) -> CheckList:
-        from runbook.procedures.etcd.check_lists import VERIFY
-
-        return VERIFY
+        return check_lists.VERIFY
 
 
 VERIFY: tuple[Step, ...] = (
