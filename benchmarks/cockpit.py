@@ -16,7 +16,7 @@ from runbook.base.text import columns
 from runbook.cli.main import cli
 from runbook.model.finding import Finding, Rank, Severity
 from runbook.model.trouble import HostFailureCause
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 
 ROOT = Path(__file__).resolve().parents[1]
 USUAL = [
@@ -45,25 +45,25 @@ def dead(*names: str) -> list[Finding]:
     ]
 
 
-def lines(responder: FakeResponder, findings: list[Finding], verb: str, *options: str, code: int = 0) -> int:
+def lines(responder: FakeDriver, findings: list[Finding], verb: str, *options: str, code: int = 0) -> int:
     """The number of lines that a command prints."""
     responder.findings["preflight"] = findings
-    typed = responder.type(verb, str(responder.plan_path), *options, code=code)
-    return len((typed.out + typed.err).splitlines())
+    typed = responder.runbook(verb, str(responder.plan_path), *options, code=code)
+    return len((typed.stdout + typed.stderr).splitlines())
 
 
-def ways_out(responder: FakeResponder, way: str, *names: str) -> str:
+def ways_out(responder: FakeDriver, way: str, *names: str) -> str:
     """How many of `preview --check`, `run` and `run --yes` name this way out."""
     responder.findings["preflight"] = dead(*names)
     responder.patch.setattr("runbook.cli.run.build_confirmer", lambda *_, **__: print)
     typed = [
-        responder.type(*words, str(responder.plan_path), code=3)
+        responder.runbook(*words, str(responder.plan_path), code=3)
         for words in (["preview", "--check"], ["run"], ["run", "--yes"])
     ]
     return f"{sum(any(way in step for step in one.next) for one in typed)} of {len(typed)}"
 
 
-def figures(responder: FakeResponder) -> Iterator[tuple[str, str, str, object]]:
+def figures(responder: FakeDriver) -> Iterator[tuple[str, str, str, object]]:
     """Each figure: its name, before, the goal, now."""
     yield "lines of the preview", "1502", "60", lines(responder, [], "preview")
     yield "  with --check and two warnings", "-", "50", lines(responder, USUAL, "preview", "--check")
@@ -73,7 +73,7 @@ def figures(responder: FakeResponder) -> Iterator[tuple[str, str, str, object]]:
     yield "commands with the way out, 2 of 3 dead", "0 of 3", "all", ways_out(responder, "runbook triage", "m2", "m3")
     yield "seconds until a dead host is told", "65", "3", "needs a lab: tests/lab/test_hosts_silence.py"
     promised = {"drill": ("drill", "--help"), "HTML": ("report", responder.restore(code=3).id, "--output", "html")}
-    missing = [name for name, words in promised.items() if responder.type(*words, code=None).code]
+    missing = [name for name, words in promised.items() if responder.runbook(*words, code=None).returncode]
     yield "missing, of `drill` and the HTML report", "both", "none", ", ".join(missing) or "none"
     examples = [bool(command.epilog) for command in commands()]
     yield "help texts with an example", "0 of 30", "all", f"{sum(examples)} of {len(examples)}"
@@ -83,7 +83,7 @@ def figures(responder: FakeResponder) -> Iterator[tuple[str, str, str, object]]:
 def main() -> None:
     """Measure and print."""
     with tempfile.TemporaryDirectory() as home, pytest.MonkeyPatch.context() as patch:
-        rows = [tuple(map(str, row)) for row in figures(FakeResponder(Path(home), patch))]
+        rows = [tuple(map(str, row)) for row in figures(FakeDriver(Path(home), patch))]
     print("\n".join(columns([("figure", "before", "goal", "now"), *rows])))
 
 

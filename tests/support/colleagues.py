@@ -39,4 +39,4 @@ class Colleagues(Team):
         self.patch.setenv("RUNBOOK_STATE_DIR", str(self.home / name))
 
     def document(self, *words: str, code: int = 0) -> dict[str, Any]:
-        return json.loads(self.type(*words, "--output", "json", code=code).out)
+        return json.loads(self.runbook(*words, "--output", "json", code=code).stdout)

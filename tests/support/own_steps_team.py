@@ -11,9 +11,9 @@ from runbook.hosts.local_command import run_locally
 from runbook.model.step import Command, Result
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.operation import EtcdOperation
+from tests.support.driver.fake import PLAN, FakeDriver
 from tests.support.fake.hosts import FakeHosts
 from tests.support.fake.own_steps import Ledger
-from tests.support.fake.responder import PLAN, FakeResponder
 from tests.support.fake.takeover import reachable_by_address
 from tests.support.fake.world import World
 
@@ -29,7 +29,7 @@ def pause(at: str) -> dict[str, str]:
     return {"name": "ask", "at": at, "pause": "Ask the {team}."}
 
 
-class Team(FakeResponder):
+class Team(FakeDriver):
     """``note`` is known on this machine too."""
 
     def __post_init__(self) -> None:
@@ -54,12 +54,12 @@ class Team(FakeResponder):
 
     def ends(self, *words: str, code: int) -> str:
         """Type a command that fails, and return its reference."""
-        (result,) = self.results(self.type(*words, "--output", "json", code=code))
+        (result,) = self.results(self.runbook(*words, "--output", "json", code=code))
         return result["reference"]
 
     def stops(self, *options: str, code: int = 4) -> str:
         """The same for a new run. It prints text, because its many events would take long to validate."""
-        printed = self.type("run", str(self.plan_path), "--yes", *options, code=code).err
+        printed = self.runbook("run", str(self.plan_path), "--yes", *options, code=code).stderr
         return printed.partition("\nReference:")[2].split()[0]
 
     def adopt(self) -> dict[str, Any]:
@@ -69,7 +69,7 @@ class Team(FakeResponder):
         (self.home / "elsewhere").mkdir()
         self.patch.chdir(self.home / "elsewhere")
         self.patch.setenv("RUNBOOK_STATE_DIR", str(self.home / "other state"))
-        return json.loads(self.type("adopt", "--host", "10.0.1.10", "--output", "json").out)
+        return json.loads(self.runbook("adopt", "--host", "10.0.1.10", "--output", "json").stdout)
 
     def connect_to(self, targets, claim):
         return FakeHosts(self.world, targets, claim.epoch, self.injector)
@@ -80,7 +80,7 @@ class Team(FakeResponder):
 
     @property
     def status(self) -> dict[str, Any]:
-        return json.loads(self.type("status", "--output", "json").out)
+        return json.loads(self.runbook("status", "--output", "json").stdout)
 
     @property
     def by_hand(self) -> list[dict[str, str]]:

@@ -1,4 +1,4 @@
-"""The staged snapshot on the fake hosts of a ``FakeResponder``."""
+"""The staged snapshot on the fake hosts of a ``FakeDriver``."""
 
 from __future__ import annotations
 

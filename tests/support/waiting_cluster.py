@@ -23,21 +23,21 @@ from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.runs.run_history import RunHistory
 from tests.support import healthy_cluster as healthy
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.machine import FakeHost
-from tests.support.fake.responder import FakeResponder
 from tests.support.patching import everywhere
 
 TARGETS = [Target(healthy.PLAN, healthy.RUN_INPUTS, node) for node in healthy.NODES]
 AGEING = (Bump, RestoreNeeded, DataInPlace)
 REAL = SimpleNamespace(inspect=inspect)
-"""A ``FakeResponder`` replaces that function in every module."""
+"""A ``FakeDriver`` replaces that function in every module."""
 
 
 @dataclass
 class WaitingCluster:
     """The person says yes ``agrees`` times, and ``meanwhile`` happens during each of these prompts."""
 
-    responder: FakeResponder
+    responder: FakeDriver
     serves: bool = True
     directory: str = "1.1"
     """The inode and birth of each member's data; "" if there is none."""
@@ -106,7 +106,7 @@ class WaitingCluster:
             before(operation, upcoming)
 
         with mock.patch.object(EtcdOperation, "prepare_for", interrupting):
-            self.responder.type(*command, code=130)
+            self.responder.runbook(*command, code=130)
 
     @property
     def history(self) -> RunHistory:

@@ -86,12 +86,12 @@ def hello():
 TYPED = """
 import json, pathlib, pytest
 from tools import docs
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import EngineKilled, FaultInjector
 
-responder = FakeResponder(pathlib.Path.cwd(), pytest.MonkeyPatch())
+responder = FakeDriver(pathlib.Path.cwd(), pytest.MonkeyPatch())
 notes = lambda: sum(path.endswith("/note") for host in responder.world.hosts.values() for path in host.nodes)
-state = lambda: json.loads(responder.type("status", "--output", "json").out)["steps"]["LeaveNote"]
+state = lambda: json.loads(responder.runbook("status", "--output", "json").stdout)["steps"]["LeaveNote"]
 
 class AtTheFirstNote(FaultInjector):
     def pass_moment(self, host=None):
@@ -105,15 +105,15 @@ def killed():
     responder.injector = FaultInjector()
     assert state() == "ACTING"
 
-assert "Leave a note" in responder.type("preview", str(responder.plan_path)).out
+assert "Leave a note" in responder.runbook("preview", str(responder.plan_path)).stdout
 killed()
-assert "Leave a note" in responder.type("status").out
-responder.type("rollback")
+assert "Leave a note" in responder.runbook("status").stdout
+responder.runbook("rollback")
 assert (state(), notes()) == ("UNDONE", 0)
 killed()
-responder.type("resume")
+responder.runbook("resume")
 assert (state(), notes()) == ("DONE", 3)
-assert "Leave a note" in responder.type("report").out
+assert "Leave a note" in responder.runbook("report").stdout
 assert "Leave a note" in docs.steps()
 print("passed")
 """

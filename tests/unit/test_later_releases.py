@@ -24,8 +24,8 @@ from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import Sidecar, new_name
 from tests.integration.compat.files import Laptop, host_copy
 from tests.integration.compat.releases import SECOND
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
-from tests.support.fake.responder import FakeResponder
 from tests.support.script_host import Host, end
 
 TAKEN = Sidecar.from_json(next(SECOND.stored.glob("store/*.age.json")).read_text()).taken_at
@@ -71,7 +71,7 @@ def test_versions_are_compared_as_numbers():
 
 @pytest.mark.slow
 def test_a_new_run_names_the_formats_of_its_journal_and_its_lock(tmp_path, monkeypatch):
-    responder = FakeResponder(tmp_path, monkeypatch)
+    responder = FakeDriver(tmp_path, monkeypatch)
     locks = []
     responder.injector.kind, responder.injector.at = "sleep", 60
     responder.injector.meanwhile = lambda: locks.append(responder.world.hosts["m1"].read(HOST_LOCK_PATH))
@@ -139,12 +139,12 @@ def test_a_host_directory_names_its_format_and_a_later_one_is_left_alone(tmp_pat
 
 @pytest.mark.slow
 def test_a_command_stops_at_a_later_host_directory(tmp_path, monkeypatch):
-    responder = FakeResponder(tmp_path, monkeypatch)
+    responder = FakeDriver(tmp_path, monkeypatch)
     run = responder.restore()
     monkeypatch.setattr(
         FakeHosts, "wait_idle_and_claim", lambda _, hosts, wait: dict.fromkeys(hosts, Result(LATER_FORMAT))
     )
-    (result,) = responder.results(responder.type("finish", "--yes", "--output", "json", code=2))
+    (result,) = responder.results(responder.runbook("finish", "--yes", "--output", "json", code=2))
     assert result["reference"] == "other-version"
     assert not any(line["event"] == "finishing" for line in run.read_lines())
 

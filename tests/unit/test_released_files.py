@@ -68,7 +68,7 @@ from tests.integration.compat.releases import (
     WITH_SPARE_KEYS,
     run,
 )
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 from tests.support.store import FilledStore
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
@@ -506,7 +506,7 @@ def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path
 
     tests/integration/compat does this with the real 0.1.0.
     """
-    responder = FakeResponder(tmp_path, monkeypatch)
+    responder = FakeDriver(tmp_path, monkeypatch)
     # Strip the signatures from a new run's journal, and rebuild its chain of hashes.
     run, raw, prev = responder.restore(), b"", journal.FIRST_PREV
     for line in run.read_lines():
@@ -515,11 +515,11 @@ def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path
         raw, prev = raw + text + b"\n", journal.line_sha256(text)
     run.journal_path.write_bytes(raw)
     (run.path / "engine.key").unlink()
-    (refused,) = responder.results(responder.type("finish", "--yes", "--output", "json", code=4))
+    (refused,) = responder.results(responder.runbook("finish", "--yes", "--output", "json", code=4))
     assert refused["reference"] == "journal-incomplete", "the hosts still have the signed journal"
     for host in responder.world.hosts.values():
         host.put(f"/var/lib/etcd-runbook/{run.id}/journal.jsonl", raw.decode(), synced=True)
-    responder.type("finish", "--yes")
+    responder.runbook("finish", "--yes")
     history = replay_run(run)
     assert (history.closed, history.is_unsigned, history.closed_without) == (True, True, {})
     assert not any(host.read(f"/var/lib/etcd-runbook/{run.id}/plan.yaml") for host in responder.world.hosts.values())

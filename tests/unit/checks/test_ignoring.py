@@ -20,7 +20,8 @@ from runbook.model.step import Result, RunInputs, Target
 from runbook.procedures.registry import known_checks
 from runbook.runs.directory import all_runs
 from tests.support import repair_plans
-from tests.support.fake.responder import CommandOutput, FakeResponder
+from tests.support.driver.base import TypedCommand
+from tests.support.driver.fake import FakeDriver
 from tests.support.golden import golden
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, FakeHosts, change_answer, fixed_answer
 from tests.support.manifest_edits import edit
@@ -63,7 +64,7 @@ def blocks_with(fault: Fault, saw: str = "", *, ignorable: bool) -> bool:
     return has_words and all(finding.is_ignorable == ignorable for finding in blocking)
 
 
-def find_fault(responder: FakeResponder, reference: str, *, ignorable: bool) -> Fault:
+def find_fault(responder: FakeDriver, reference: str, *, ignorable: bool) -> Fault:
     """Take the check's row in ``faults.py``, or else one of its cases."""
     check = CAN_BLOCK[reference]
     if reference in FORCED:
@@ -79,8 +80,8 @@ def find_fault(responder: FakeResponder, reference: str, *, ignorable: bool) -> 
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
-    return FakeResponder(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
+    return FakeDriver(tmp_path, monkeypatch)
 
 
 @pytest.fixture
@@ -90,34 +91,34 @@ def no_digests(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(f"runbook.{name}", lambda *_, **__: "0" * 64)
 
 
-def cause(responder: FakeResponder, fault: Fault, *groups: str) -> None:
+def cause(responder: FakeDriver, fault: Fault, *groups: str) -> None:
     def inspect_with_fault(checks: CheckList, plan: Plan, inputs: RunInputs, *_, **__) -> list[Finding]:
         return fault(plan, inputs) if checks.name in (groups or ("preflight",)) else []
 
     everywhere(responder.patch, "runbook.checks.runner.inspect", inspect_with_fault)
 
 
-def fill_disk(responder: FakeResponder, *groups: str) -> None:
+def fill_disk(responder: FakeDriver, *groups: str) -> None:
     cause(responder, fault_of_case(CASES / "disk-space/too-small.yaml"), *groups)
 
 
-def follow(responder: FakeResponder, refusal: CommandOutput, code: int = 0) -> CommandOutput:
+def follow(responder: FakeDriver, refusal: TypedCommand, code: int = 0) -> TypedCommand:
     """Type the refusal's last command, which is the one that ignores."""
     words = shlex.split(refusal.next[-1], comments=True)
     assert "--ignore-check" in words
-    return responder.type(*words[1:], code=code)
+    return responder.runbook(*words[1:], code=code)
 
 
-def document(responder: FakeResponder, *words: str, code: int = 0):
-    return json.loads(responder.type(*words, "--output", "json", code=code).out)
+def document(responder: FakeDriver, *words: str, code: int = 0):
+    return json.loads(responder.runbook(*words, "--output", "json", code=code).stdout)
 
 
-def ignored_in_status(responder: FakeResponder) -> set[str]:
+def ignored_in_status(responder: FakeDriver) -> set[str]:
     warnings = document(responder, "status", all_runs()[0].id)["open_warnings"]
     return {warning["reference"] for warning in warnings if warning.get("ignored")}
 
 
-def ignore_in_plan(responder: FakeResponder, reference: str, reason: str = "thin volumes") -> None:
+def ignore_in_plan(responder: FakeDriver, reference: str, reason: str = "thin volumes") -> None:
     text = responder.plan_path.read_text().partition("  ignoreChecks")[0]
     responder.plan_path.write_text(f'{text}  ignoreChecks: [{{check: {reference}, reason: "{reason}"}}]\n')
 
@@ -136,11 +137,11 @@ def test_every_fault_is_used() -> None:
 @pytest.mark.slow
 @pytest.mark.usefixtures("no_digests")
 @pytest.mark.parametrize("reference", PREDICTIONS)
-def test_the_printed_command_passes_a_prediction(responder: FakeResponder, reference: str) -> None:
+def test_the_printed_command_passes_a_prediction(responder: FakeDriver, reference: str) -> None:
     cause(responder, find_fault(responder, reference, ignorable=True))
-    refusal = responder.type("run", str(responder.plan_path), "--yes", "--pause-at", "before-outage", code=3)
+    refusal = responder.runbook("run", str(responder.plan_path), "--yes", "--pause-at", "before-outage", code=3)
     assert str(CAN_BLOCK[reference].if_ignored).rpartition("'")[2] in refusal.next[-1]  # a note has no quotes
-    assert "Reference: paused" in " ".join(follow(responder, refusal, code=4).err.split())
+    assert "Reference: paused" in " ".join(follow(responder, refusal, code=4).stderr.split())
     (ignored,) = ignored_in_status(responder)
     assert ignored in (reference, *CAN_BLOCK[reference].predicting_codes)
 
@@ -148,7 +149,7 @@ def test_the_printed_command_passes_a_prediction(responder: FakeResponder, refer
 @pytest.mark.slow
 @pytest.mark.usefixtures("no_digests")
 @pytest.mark.parametrize("reference", GUARDS)
-def test_a_guard_refuses_with_its_way_out(responder: FakeResponder, reference: str) -> None:
+def test_a_guard_refuses_with_its_way_out(responder: FakeDriver, reference: str) -> None:
     check = CAN_BLOCK[reference]
     fault = find_fault(responder, reference, ignorable=False)
     blocking = [finding for finding in fault(PLAN, RUN_INPUTS.ignoring(list(CAN_BLOCK))) if finding.is_blocking]
@@ -157,7 +158,7 @@ def test_a_guard_refuses_with_its_way_out(responder: FakeResponder, reference: s
     cause(responder, fault)
     words = ("run", str(responder.plan_path), "--yes", "--ignore-check", reference, "--output", "json")
     may_be_named = check.if_ignored or check.may_ignore_unrecognised_results()
-    (result,) = responder.results(responder.type(*words, code=3 if may_be_named else 2))
+    (result,) = responder.results(responder.runbook(*words, code=3 if may_be_named else 2))
     assert (blocking[0].do if may_be_named else check.advice) in result["error"]
     assert "cannot be ignored" in result["error"]
 
@@ -201,7 +202,7 @@ def test_an_ignored_finding_does_not_hide_that_its_host_fell_silent() -> None:
 
 
 @pytest.mark.parametrize("reference", ["all", "DiskSpace", "locks", "nodes-ready", "revert-destroys-data"])
-def test_ignoring_a_guard_or_an_unknown_check_id_is_a_usage_error(responder: FakeResponder, reference: str) -> None:
+def test_ignoring_a_guard_or_an_unknown_check_id_is_a_usage_error(responder: FakeDriver, reference: str) -> None:
     plan = str(responder.plan_path)
     error = document(responder, "preview", plan, "--ignore-check", reference, code=2)
     assert error["reference"] == "ignore-check"
@@ -209,33 +210,33 @@ def test_ignoring_a_guard_or_an_unknown_check_id_is_a_usage_error(responder: Fak
     ignore_in_plan(responder, reference)
     (problem,) = document(responder, "validate", plan, code=2)["errors"]
     assert (problem["path"], problem["line"]) == ("spec.ignoreChecks[0].check", 11)
-    responder.type("run", plan, "--yes", code=2)
+    responder.runbook("run", plan, "--yes", code=2)
     assert not all_runs()
 
 
-def test_an_entry_needs_a_reason(responder: FakeResponder) -> None:
+def test_an_entry_needs_a_reason(responder: FakeDriver) -> None:
     ignore_in_plan(responder, "disk-space", " ")
     (problem,) = document(responder, "validate", str(responder.plan_path), code=2)["errors"]
     assert problem["path"] == "spec.ignoreChecks[0].reason"
 
 
-def test_the_digest_covers_the_ids(responder: FakeResponder) -> None:
+def test_the_digest_covers_the_ids(responder: FakeDriver) -> None:
     def digest(*options: str) -> str:
         return str(document(responder, "preview", str(responder.plan_path), *options)["digest"])
 
     plain = digest()
     both = digest(*IGNORE_ROOM, "--ignore-check", "quota")
-    responder.type("run", str(responder.plan_path), "--approve", plain, *IGNORE_ROOM, code=2)
-    responder.type("run", str(responder.plan_path), "--approve", both, "--ignore-check", "quota", *IGNORE_ROOM)
+    responder.runbook("run", str(responder.plan_path), "--approve", plain, *IGNORE_ROOM, code=2)
+    responder.runbook("run", str(responder.plan_path), "--approve", both, "--ignore-check", "quota", *IGNORE_ROOM)
     ignore_in_plan(responder, "disk-space")
     assert digest() != plain
 
 
-def test_the_dry_run_offers_the_option_and_names_a_needless_entry(responder: FakeResponder) -> None:
+def test_the_dry_run_offers_the_option_and_names_a_needless_entry(responder: FakeDriver) -> None:
     dry_run = ("preview", "--check", str(responder.plan_path))
     fill_disk(responder)
     assert [row["ignorable"] for row in document(responder, *dry_run, code=3)["findings"] if row["do"]] == [True]
-    assert "ignored [disk-space]" in follow(responder, responder.type(*dry_run, code=3)).out
+    assert "ignored [disk-space]" in follow(responder, responder.runbook(*dry_run, code=3)).stdout
     ignore_in_plan(responder, "quota")
     passed = document(responder, *dry_run, *IGNORE_ROOM)
     warnings = {row["reference"]: row.get("ignored") for row in passed["findings"] if row["severity"] == "warns"}
@@ -243,21 +244,21 @@ def test_the_dry_run_offers_the_option_and_names_a_needless_entry(responder: Fak
     assert passed["next"] == [f"runbook run {responder.quoted} --ignore-check disk-space"]
 
 
-def test_no_command_is_offered_that_a_guard_would_refuse(responder: FakeResponder) -> None:
+def test_no_command_is_offered_that_a_guard_would_refuse(responder: FakeDriver) -> None:
     responder.findings["preflight"] = [CAN_BLOCK[name].blocks("m2", "bad", "mend it") for name in ("quota", "members")]
-    assert "--ignore-check" not in responder.type("run", str(responder.plan_path), "--yes", code=3).err
+    assert "--ignore-check" not in responder.runbook("run", str(responder.plan_path), "--yes", code=3).stderr
 
 
-def test_the_prompt_the_result_and_the_reports_have_the_entry_and_its_reason(responder: FakeResponder) -> None:
+def test_the_prompt_the_result_and_the_reports_have_the_entry_and_its_reason(responder: FakeDriver) -> None:
     texts: list[str] = []
     responder.patch.setattr("runbook.cli.run.build_confirmer", lambda *_, **__: texts.append)
     fill_disk(responder)
     ignore_in_plan(responder, "disk-space")
-    result = responder.type("run", str(responder.plan_path))
+    result = responder.runbook("run", str(responder.plan_path))
     texts += [
-        result.out.rpartition("Warnings:")[2],
-        responder.type("report").out,
-        responder.type("report", "--output", "html").out,
+        result.stdout.rpartition("Warnings:")[2],
+        responder.runbook("report").stdout,
+        responder.runbook("report", "--output", "html").stdout,
     ]
     assert len(texts) == 4
     assert "DiskSpace" not in texts[2]
@@ -266,57 +267,57 @@ def test_the_prompt_the_result_and_the_reports_have_the_entry_and_its_reason(res
 
 
 @pytest.mark.slow
-def test_what_resume_ignores_holds_for_the_rollback(responder: FakeResponder) -> None:
+def test_what_resume_ignores_holds_for_the_rollback(responder: FakeDriver) -> None:
     responder.restore("--pause-at", "before-outage", code=4)
     fill_disk(responder, "preflight", "return")
-    responder.type("resume", "--ignore-check", "locks", code=2)
-    responder.type("resume", *IGNORE_ROOM, "--output", "json")
-    responder.type("rollback", "--discard-writes")
+    responder.runbook("resume", "--ignore-check", "locks", code=2)
+    responder.runbook("resume", *IGNORE_ROOM, "--output", "json")
+    responder.runbook("rollback", "--discard-writes")
     assert ignored_in_status(responder) == {"disk-space"}
 
 
 @pytest.mark.slow
-def test_a_resume_that_was_refused_leads_to_a_new_run(responder: FakeResponder) -> None:
+def test_a_resume_that_was_refused_leads_to_a_new_run(responder: FakeDriver) -> None:
     responder.restore("--pause-at", "before-outage", "--ignore-check", "quota", code=4)
     cause(responder, fault_of_case(CASES / "services-start/wrong-flag.yaml"))
-    (result,) = responder.results(responder.type("resume", "--output", "json", code=3))
+    (result,) = responder.results(responder.runbook("resume", "--output", "json", code=3))
     options = "--ignore-check quota --pause-at before-outage --ignore-check services-start"
     assert result["next"][-1] == f"runbook run {responder.quoted} {options}"
 
 
 @pytest.mark.slow
-def test_the_printed_command_passes_a_check_of_a_late_rollback(responder: FakeResponder) -> None:
+def test_the_printed_command_passes_a_check_of_a_late_rollback(responder: FakeDriver) -> None:
     responder.restore()
     fill_disk(responder, "return")
-    responder.type("rollback", "--discard-writes", "--ignore-check", "locks", code=2)
-    assert "ignored [disk-space]" in follow(responder, responder.type("rollback", "--discard-writes", code=3)).out
+    responder.runbook("rollback", "--discard-writes", "--ignore-check", "locks", code=2)
+    assert "ignored [disk-space]" in follow(responder, responder.runbook("rollback", "--discard-writes", code=3)).stdout
 
 
 @pytest.mark.slow
-def test_the_printed_command_passes_a_check_of_a_node_that_catches_up(responder: FakeResponder) -> None:
+def test_the_printed_command_passes_a_check_of_a_node_that_catches_up(responder: FakeDriver) -> None:
     responder.restore("--without", "m2")
     fill_disk(responder)
-    follow(responder, responder.type("resume", code=4))
+    follow(responder, responder.runbook("resume", code=4))
     assert ignored_in_status(responder) == {"disk-space"}
 
 
 @pytest.mark.slow
-def test_the_printed_command_passes_a_check_of_a_changed_manifest(responder: FakeResponder) -> None:
+def test_the_printed_command_passes_a_check_of_a_changed_manifest(responder: FakeDriver) -> None:
     responder.restore()
     edit(responder.world.hosts["m2"], "kube-scheduler.yaml")
     finding = CAN_BLOCK["pod-names"].predicts("m2", "a label is missing", "add it")
     responder.patch.setattr("runbook.operate.nodes.changed_manifests.find_problems", lambda *_: [finding])
-    follow(responder, responder.type("rollback", "--discard-writes", "--accept-manifest", "m2", code=4))
+    follow(responder, responder.runbook("rollback", "--discard-writes", "--accept-manifest", "m2", code=4))
     assert ignored_in_status(responder) == {"pod-names"}
 
 
 @pytest.mark.slow
-def test_a_host_whose_disk_cannot_be_examined_can_be_left_out(responder: FakeResponder) -> None:
+def test_a_host_whose_disk_cannot_be_examined_can_be_left_out(responder: FakeDriver) -> None:
     cause(responder, fault_of_case(CASES / "data-disk/timeout.yaml"))
     words = ("run", str(responder.plan_path), "--yes", "--pause-at", "before-outage")
-    assert "--without m2" in " ".join(responder.type(*words, code=3).err.split())
+    assert "--without m2" in " ".join(responder.runbook(*words, code=3).stderr.split())
     responder.silent.add("m2")
-    assert "Reference: paused" in " ".join(responder.type(*words, "--without", "m2", code=4).err.split())
+    assert "Reference: paused" in " ".join(responder.runbook(*words, "--without", "m2", code=4).stderr.split())
 
 
 @pytest.mark.parametrize(

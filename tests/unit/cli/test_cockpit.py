@@ -18,20 +18,20 @@ from benchmarks.cockpit import FULL, ROOT, USUAL, commands, dead, lines, ways_ou
 from runbook.cli.main import cli
 from runbook.model.finding import Severity
 from runbook.runs.directory import Run
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
-    return FakeResponder(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
+    return FakeDriver(tmp_path, monkeypatch)
 
 
-def test_a_checked_preview_fits_on_a_page(responder: FakeResponder) -> None:
+def test_a_checked_preview_fits_on_a_page(responder: FakeDriver) -> None:
     assert lines(responder, USUAL, "preview", "--check") <= 50
 
 
 @pytest.mark.slow
-def test_a_refusal_is_short_and_has_the_way_out(responder: FakeResponder) -> None:
+def test_a_refusal_is_short_and_has_the_way_out(responder: FakeDriver) -> None:
     warnings = [finding for finding in USUAL if finding.severity is Severity.WARNS]
     for found in (FULL, *dead("m3")):
         without_warnings = lines(responder, [found], "run", "--yes", code=3)
@@ -41,25 +41,25 @@ def test_a_refusal_is_short_and_has_the_way_out(responder: FakeResponder) -> Non
     assert ways_out(responder, "--without m3", "m3") == ways_out(responder, "runbook triage", "m2", "m3") == "3 of 3"
 
 
-def test_every_command_has_an_example_and_json(responder: FakeResponder) -> None:
+def test_every_command_has_an_example_and_json(responder: FakeDriver) -> None:
     for command in commands():
         assert command.epilog, command.name
         assert isinstance(command, click.Group) or any("--output" in p.opts for p in command.params), command.name
     assert re.findall(r"\d+", cli.help or "") == [*"0123456789", "10", "130"]
-    assert json.loads(responder.type("completion", "zsh", "--output", "json").out)["shell"] == "zsh"
+    assert json.loads(responder.runbook("completion", "zsh", "--output", "json").stdout)["shell"] == "zsh"
 
 
-def test_lab_exec_completes_hosts_and_prints_json(responder: FakeResponder) -> None:
+def test_lab_exec_completes_hosts_and_prints_json(responder: FakeDriver) -> None:
     lab = SimpleNamespace(
         hosts=[SimpleNamespace(name=name) for name in ("m1", "w1")], argv=lambda _, words: words, operator_env=dict
     )
     responder.patch.setattr("runbook.cli.lab.Lab", lambda _: lab)
     assert [one.value for one in ShellComplete(cli, {}, "runbook", "").get_completions(["lab", "exec"], "m")] == ["m1"]
-    typed = responder.type("lab", "exec", "--output", "json", "m1", "--", "sh", "-c", "echo hi; exit 9", code=9)
-    assert json.loads(typed.out) == {"host": "m1", "exit_code": 9, "stdout": "hi\n", "stderr": ""}
+    typed = responder.runbook("lab", "exec", "--output", "json", "m1", "--", "sh", "-c", "echo hi; exit 9", code=9)
+    assert json.loads(typed.stdout) == {"host": "m1", "exit_code": 9, "stdout": "hi\n", "stderr": ""}
 
 
-def moving(responder: FakeResponder) -> ExitStack:
+def moving(responder: FakeDriver) -> ExitStack:
     """A run in its outage, with an engine. Closing the stack completes the run and ends the engine."""
     run, stack = responder.restore(), ExitStack()
     whole = run.journal_path.read_bytes()
@@ -71,17 +71,17 @@ def moving(responder: FakeResponder) -> ExitStack:
 
 
 @pytest.mark.slow
-def test_status_follows_a_moving_run(responder: FakeResponder) -> None:
+def test_status_follows_a_moving_run(responder: FakeDriver) -> None:
     with moving(responder) as engine:
-        responder.type("status", "--exit-code", code=5)
+        responder.runbook("status", "--exit-code", code=5)
         responder.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=lambda _: engine.close()))
-        typed = responder.type("status", "--follow", "--exit-code", "--output", "json")
-    assert [json.loads(line)["state"] for line in typed.out.splitlines()] == ["outage", "complete"]
+        typed = responder.runbook("status", "--follow", "--exit-code", "--output", "json")
+    assert [json.loads(line)["state"] for line in typed.stdout.splitlines()] == ["outage", "complete"]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("output", ["text", "json"])
-def test_a_followed_status_does_not_repeat_itself(responder: FakeResponder, output: str) -> None:
+def test_a_followed_status_does_not_repeat_itself(responder: FakeDriver, output: str) -> None:
     run = responder.restore()
     journal = run.journal_path.read_bytes().splitlines(keepends=True)
     cuts = [i + 1 for i, line in enumerate(run.read_lines()) if line.get("step") == "StartEtcd"]
@@ -97,7 +97,7 @@ def test_a_followed_status_does_not_repeat_itself(responder: FakeResponder, outp
     with ExitStack() as engine:
         engine.enter_context(run.locked())
         responder.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=go_on))
-        shown = responder.type("status", "--follow", "--output", output).out
+        shown = responder.runbook("status", "--follow", "--output", output).stdout
     if output == "json":
         assert len(shown.splitlines()) == 4
     else:
@@ -106,17 +106,17 @@ def test_a_followed_status_does_not_repeat_itself(responder: FakeResponder, outp
 
 
 @pytest.mark.slow
-def test_a_run_that_completes_while_status_looks_has_not_halted(responder: FakeResponder) -> None:
+def test_a_run_that_completes_while_status_looks_has_not_halted(responder: FakeDriver) -> None:
     with moving(responder) as engine:
 
         def gone(_: Any) -> None:
             engine.close()
 
         responder.patch.setattr(Run, "find_engine_process", gone)
-        responder.type("status", "--exit-code")
+        responder.runbook("status", "--exit-code")
 
 
-def test_the_cronjob_names_the_image_with_all_etcd_versions(responder: FakeResponder) -> None:
+def test_the_cronjob_names_the_image_with_all_etcd_versions(responder: FakeDriver) -> None:
     recipe, page = (ROOT / "Containerfile").read_text(), (ROOT / "docs/install.md").read_text()
     assert (
         re.findall(r"^ARG (\w+)$", recipe, re.MULTILINE)
@@ -124,4 +124,4 @@ def test_the_cronjob_names_the_image_with_all_etcd_versions(responder: FakeRespo
         == ["ETCD_3_5", "ETCD_3_6", "ETCD_3_7"]
     )
     (image,) = re.findall(r"podman push (\S+)", page)
-    assert image in responder.type("snapshot", "schedule", str(ROOT / "plans/backup.yaml")).out
+    assert image in responder.runbook("snapshot", "schedule", str(ROOT / "plans/backup.yaml")).stdout

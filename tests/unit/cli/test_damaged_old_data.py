@@ -16,7 +16,7 @@ from runbook.operate.consent.prompt import Consent
 from runbook.operate.rollback import RollbackOptions, rollback
 from runbook.procedures.replay import replay
 from runbook.runs.directory import all_runs
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 from tests.support.healthy_cluster import change_answer, findings, fixed_answer
 
 pytestmark = pytest.mark.slow
@@ -36,10 +36,10 @@ def flat(text: str) -> str:
 def test_each_offer_of_a_rollback_names_the_hosts_with_damaged_old_data(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, faults: dict[str, str]
 ) -> None:
-    responder = FakeResponder(tmp_path, monkeypatch)
+    responder = FakeDriver(tmp_path, monkeypatch)
     responder.findings["preflight"] = way_back_findings(**faults)
-    dry_run = responder.type("preview", "--check", str(responder.plan_path)).out
-    result = responder.type("run", str(responder.plan_path), "--yes").out
+    dry_run = responder.runbook("preview", "--check", str(responder.plan_path)).stdout
+    result = responder.runbook("run", str(responder.plan_path), "--yes").stdout
     run = all_runs()[0]
     history = replay(run.read_lines())
     exposing_step = history.step_with_effect(Effect.EXPOSES_DATA)

@@ -26,8 +26,8 @@ from runbook.operate.rollback import RollbackOptions, rollback
 from runbook.runs.directory import all_runs
 from runbook.view.preview import consent
 from tests.support import healthy_cluster
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
-from tests.support.fake.responder import FakeResponder
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.question_cases import CASES
@@ -43,13 +43,13 @@ MANY = [Finding(f"Check{n}", "m2", Severity.WARNS, f"{n}: {LONG}", "read the kub
 class Responder:
     """A responder with a terminal of one size."""
 
-    def __init__(self, responder: FakeResponder, size: tuple[int, int]) -> None:
+    def __init__(self, responder: FakeDriver, size: tuple[int, int]) -> None:
         self.responder, self.size = responder, size
 
     def sees(self, *words: str, code: int = 0) -> str:
         """Type a command, and return the last screen. The progress is left out: it has its own screens."""
-        typed = self.responder.type(*words, code=code)
-        return self.shown(typed.out + "".join(typed.err.partition("Error: ")[1:]) + "$")
+        typed = self.responder.runbook(*words, code=code)
+        return self.shown(typed.stdout + "".join(typed.stderr.partition("Error: ")[1:]) + "$")
 
     def shown(self, text: str) -> str:
         """Return the last screen after this text, and compare it with its record."""
@@ -66,7 +66,7 @@ class Responder:
 def you(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Responder]:
     """Paths and durations always have the same length, so that the text always wraps at the same words."""
     with tempfile.TemporaryDirectory(dir="/tmp") as home, monkeypatch.context() as patch:
-        responder = FakeResponder(Path(home), patch)
+        responder = FakeDriver(Path(home), patch)
         responder.plan_path.rename(Path(home) / "plan.yaml")
         patch.chdir(home)
         patch.setenv("COLUMNS", str(request.param[0]))
@@ -78,7 +78,7 @@ def you(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iter
 def test_triage_comes_first_if_a_disk_may_have_newer_data(you):
     unknown = Finding("WhatIsLost", "", Severity.WARNS, "cannot find out what has changed", TRIAGE_FIRST)
     you.responder.findings["preflight"] = [*(f for f in USUAL if f.check != unknown.check), unknown]
-    printed = you.responder.type("preview", "--check", "plan.yaml").out
+    printed = you.responder.runbook("preview", "--check", "plan.yaml").stdout
     first, second = (line for line in printed.splitlines() if line.startswith("  runbook "))
     assert first == "  runbook triage plan.yaml"
     assert second == "  runbook run plan.yaml"
@@ -110,16 +110,16 @@ def test_a_preview_that_was_refused(you, more):
 @pytest.mark.parametrize("option", ["", "--explain", "--commands", "--scripts"])
 def test_a_blocked_dry_run_prints_its_finding_once_and_the_steps_only_on_request(you, option):
     you.responder.findings["preflight"] = [*USUAL, FULL, MANY[0]]
-    typed = you.responder.type("preview", "--check", *option.split(), "plan.yaml", code=3)
-    said = typed.out + typed.err
+    typed = you.responder.runbook("preview", "--check", *option.split(), "plan.yaml", code=3)
+    said = typed.stdout + typed.stderr
     assert said.count(FULL.saw) == said.count(MANY[0].saw) == 1
     assert ("Stop etcd" in said) == bool(option)
-    assert re.fullmatch("digest: [0-9a-f]{64}", typed.out.splitlines()[-1])
+    assert re.fullmatch("digest: [0-9a-f]{64}", typed.stdout.splitlines()[-1])
 
 
 @pytest.mark.parametrize("you", [(80, 24)], ids=["80x24"], indirect=True)
 def test_the_questions_of_rollback_and_finish_name_the_cluster_and_wrap_between_words(you):
-    you.responder.type("run", "plan.yaml", "--yes")
+    you.responder.runbook("run", "plan.yaml", "--yes")
     run = all_runs()[0]
     questions = []
 
@@ -185,11 +185,11 @@ def on_kubeadm(you: Responder) -> None:
 @pytest.mark.parametrize("you", [(80, 24)], ids=["80x24"], indirect=True)
 def test_a_whole_preview_has_52_lines_and_explain_has_the_rest(you):
     on_kubeadm(you)
-    short = you.responder.type("preview", "--check", "plan.yaml").out
+    short = you.responder.runbook("preview", "--check", "plan.yaml").stdout
     golden(short)
     assert Screen(80).count_rows(short.splitlines()) <= 52
     for more in ("--explain", "--output=json"):
-        whole = you.responder.type("preview", "--check", more, "plan.yaml").out
+        whole = you.responder.runbook("preview", "--check", more, "plan.yaml").stdout
         assert all(part in whole and part not in short for part in ("disk-space", "10.0.1.100"))
         assert short.split()[-1] in whole
 
@@ -199,7 +199,7 @@ def test_a_whole_result_has_24_lines(you):
     on_kubeadm(you)
     found = you.responder.findings
     found["preflight"] = [f for f in found["preflight"] if "about" not in f.data]
-    said = you.responder.type("run", "plan.yaml", "--yes").out
+    said = you.responder.runbook("run", "plan.yaml", "--yes").stdout
     golden(said)
     assert Screen(80).count_rows(said.splitlines()) <= 24
     assert EndpointAnswers.proves in " ".join(said.split())
@@ -208,7 +208,7 @@ def test_a_whole_result_has_24_lines(you):
 @pytest.mark.parametrize("you", [(80, 24), (0, 0)], ids=["terminal", "pipe"], indirect=True)
 def test_a_tall_result_says_everything_once(you):
     you.responder.findings["verify"] = MANY
-    said = " ".join(you.responder.type("run", "plan.yaml", "--yes").out.split())
+    said = " ".join(you.responder.runbook("run", "plan.yaml", "--yes").stdout.split())
     parts = [f"{all_runs()[0].id}: complete", "You lost:", *(f" {f.saw}" for f in MANY)]
     assert [said.count(part) for part in parts] == [1] * len(parts)
     assert said.index("You lost:") > said.index(MANY[-1].saw)
@@ -217,7 +217,7 @@ def test_a_tall_result_says_everything_once(you):
 def test_the_last_screen_of_an_unverified_run_has_the_error_and_the_loss(you):
     you.responder.findings["verify"] = [*MANY, Finding("NodesReady", "", Severity.BLOCKS, "m2 is not Ready")]
     terminal = Terminal(*you.size)
-    terminal.write(you.responder.type("run", "plan.yaml", "--yes", code=7).err + "$")
+    terminal.write(you.responder.runbook("run", "plan.yaml", "--yes", code=7).stderr + "$")
     assert re.search(r"^Error: .*\nRead above: .* 12 warnings\nYou lost: ", "\n".join(terminal.lines), re.M | re.S)
 
 

@@ -20,7 +20,7 @@ from runbook.hosts.remote_command import log_result
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Command, Result, Upload
 from runbook.view.progress.plain import PlainView
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 from tools import docs
 
 TALK = {"run", "resume", "rollback", "finish", "preview", "adopt", "init", "diagnose"}
@@ -29,8 +29,8 @@ TALK |= {f"snapshot {verb}" for verb in ("save", "verify", "push", "fetch", "lis
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
-    return FakeResponder(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
+    return FakeDriver(tmp_path, monkeypatch)
 
 
 def test_every_command_that_talks_to_hosts_has_both_options() -> None:
@@ -41,11 +41,11 @@ def test_every_command_that_talks_to_hosts_has_both_options() -> None:
 
 
 @pytest.mark.slow
-def test_the_log_file_of_a_run_is_private_and_matches_the_verbose_output(responder: FakeResponder) -> None:
+def test_the_log_file_of_a_run_is_private_and_matches_the_verbose_output(responder: FakeDriver) -> None:
     file = responder.home / "log"
     old = os.umask(0)
     try:
-        typed = responder.type("run", str(responder.plan_path), "--yes", "--verbose", "--log-file", str(file))
+        typed = responder.runbook("run", str(responder.plan_path), "--yes", "--verbose", "--log-file", str(file))
     finally:
         os.umask(old)
     lines = [json.loads(line) for line in file.read_text().splitlines()]
@@ -53,15 +53,15 @@ def test_the_log_file_of_a_run_is_private_and_matches_the_verbose_output(respond
     assert lines[0]["typed"][:2] == ["runbook", "run"]
     assert len(lines) > 5
     assert stat.S_IMODE(file.stat().st_mode) == 0o600
-    assert all(format_log_line(json.dumps(line)) in typed.err for line in lines)
+    assert all(format_log_line(json.dumps(line)) in typed.stderr for line in lines)
     assert debug_log.logger() is debug_log._SILENT
 
 
-def test_the_error_is_the_last_line(responder: FakeResponder) -> None:
+def test_the_error_is_the_last_line(responder: FakeDriver) -> None:
     responder.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full", "make room")]
     file = responder.home / "log"
     file.write_text("kept\n")
-    responder.type("run", str(responder.plan_path), "--yes", "--log-file", str(file), code=3)
+    responder.runbook("run", str(responder.plan_path), "--yes", "--log-file", str(file), code=3)
     first, *_, last = file.read_text().splitlines()
     assert first == "kept"
     assert json.loads(last)["exit_code"] == 3
@@ -69,8 +69,8 @@ def test_the_error_is_the_last_line(responder: FakeResponder) -> None:
 
 @pytest.mark.parametrize("file", ["/dev/full", "/no/such/directory/log", "/proc/version"])
 @pytest.mark.slow
-def test_a_log_that_cannot_be_written_stops_nothing(responder: FakeResponder, file: str) -> None:
-    assert "complete" in responder.type("run", str(responder.plan_path), "--yes", "--log-file", file).out
+def test_a_log_that_cannot_be_written_stops_nothing(responder: FakeDriver, file: str) -> None:
+    assert "complete" in responder.runbook("run", str(responder.plan_path), "--yes", "--log-file", file).stdout
 
 
 def test_commands_are_logged_without_secrets_and_without_long_output() -> None:

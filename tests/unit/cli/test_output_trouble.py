@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 
 pytestmark = pytest.mark.slow
 
@@ -21,8 +21,8 @@ PLAN = Path(__file__).parents[3] / "plans/ha.yaml"
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
-    return FakeResponder(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
+    return FakeDriver(tmp_path, monkeypatch)
 
 
 # Wrong command lines.
@@ -40,22 +40,22 @@ WRONG = {
 @pytest.mark.parametrize("case", WRONG)
 @pytest.mark.parametrize("option", [("--output", "json"), ("--output=json",)], ids=["two words", "one word"])
 def test_a_wrong_command_line_is_an_error_like_any_other(
-    responder: FakeResponder, case: str, option: tuple[str, ...]
+    responder: FakeDriver, case: str, option: tuple[str, ...]
 ) -> None:
     words = WRONG[case]
-    *before, found = [json.loads(line) for line in responder.type(*words, *option, code=2).out.splitlines()]
+    *before, found = [json.loads(line) for line in responder.runbook(*words, *option, code=2).stdout.splitlines()]
     assert [line["event"] for line in before] == (["format"] if words[0] in ("run", "resume", "rollback") else [])
     assert (found["event"], found["reference"], found["exit_code"]) == ("result", "wrong-usage", 2)
     assert found["next"][0].endswith(" --help")
-    other = json.loads(responder.type("status", "none", "--output", "json", code=2).out)
+    other = json.loads(responder.runbook("status", "none", "--output", "json", code=2).stdout)
     assert set(found) == set(other)
 
 
-def test_people_see_the_usage_and_no_json(responder: FakeResponder) -> None:
-    typed = responder.type("run", "--output", "jsonl", code=2)
-    assert typed.out == ""
-    assert typed.err.startswith("Usage: runbook run [OPTIONS] PLAN\n")
-    assert re.search(r"^Reference: +wrong-usage$", typed.err, re.MULTILINE)
+def test_people_see_the_usage_and_no_json(responder: FakeDriver) -> None:
+    typed = responder.runbook("run", "--output", "jsonl", code=2)
+    assert typed.stdout == ""
+    assert typed.stderr.startswith("Usage: runbook run [OPTIONS] PLAN\n")
+    assert re.search(r"^Reference: +wrong-usage$", typed.stderr, re.MULTILINE)
 
 
 # Real processes.
@@ -139,16 +139,16 @@ def test_a_bug_on_a_full_disk_is_still_shown(tmp_path: Path) -> None:
     assert b"crash-" not in done.stderr
 
 
-def test_a_bug_during_a_run_leaves_a_report_too(responder: FakeResponder) -> None:
+def test_a_bug_during_a_run_leaves_a_report_too(responder: FakeDriver) -> None:
     def broken(_: object) -> None:
         raise RuntimeError("token: hunter22")
 
     responder.patch.setattr("runbook.engine.engine.Engine.run_forward", broken)
-    typed = responder.type("run", str(responder.plan_path), "--yes", code=1)
+    typed = responder.runbook("run", str(responder.plan_path), "--yes", code=1)
     (report,) = (responder.home / "state").glob("crash-*.log")
-    assert str(report) in typed.err
+    assert str(report) in typed.stderr
     assert "RuntimeError" in report.read_text()
-    assert "hunter22" not in report.read_text() + typed.err
+    assert "hunter22" not in report.read_text() + typed.stderr
 
 
 def test_help_reports_that_its_output_cannot_be_written_to_a_full_disk(tmp_path: Path) -> None:

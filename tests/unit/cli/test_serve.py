@@ -11,12 +11,12 @@ from urllib.request import HTTPCookieProcessor, build_opener
 
 import pytest
 
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
-    return FakeResponder(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
+    return FakeDriver(tmp_path, monkeypatch)
 
 
 @pytest.mark.parametrize(
@@ -32,21 +32,21 @@ def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
 )
 @pytest.mark.slow
 def test_serving_to_other_machines_needs_tls_or_explicit_consent(
-    responder: FakeResponder, options: str, reference: str
+    responder: FakeDriver, options: str, reference: str
 ) -> None:
     run = responder.restore()
-    assert f"Reference:     {reference}\n" in responder.type("serve", run.id, *options.split(), code=2).err
+    assert f"Reference:     {reference}\n" in responder.runbook("serve", run.id, *options.split(), code=2).stderr
 
 
-def test_without_a_run_there_is_no_page(responder: FakeResponder) -> None:
-    assert "no-run-known" in responder.type("serve", code=2).err
+def test_without_a_run_there_is_no_page(responder: FakeDriver) -> None:
+    assert "no-run-known" in responder.runbook("serve", code=2).stderr
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("end", [signal.SIGINT, signal.SIGTERM])
 @pytest.mark.parametrize("options", ["", "--listen 0.0.0.0 --insecure --name 127.0.0.1"])
 def test_the_printed_url_opens_the_page_and_ctrl_c_ends_it(
-    responder: FakeResponder, end: signal.Signals, options: str
+    responder: FakeDriver, end: signal.Signals, options: str
 ) -> None:
     run = responder.restore()
     argv = [sys.executable, "-m", "runbook", "serve", "--output", "json", *options.split()]

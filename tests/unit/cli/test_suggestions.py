@@ -11,7 +11,7 @@ from click.testing import CliRunner
 from runbook.base.suggestions import closest_word
 from runbook.cli.main import cli
 from runbook.planfile import load as planfile
-from tests.support.fake.responder import PLAN
+from tests.support.driver.fake import PLAN
 
 
 @pytest.mark.parametrize(

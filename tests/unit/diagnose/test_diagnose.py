@@ -28,7 +28,7 @@ from runbook.diagnose.archive import Archive
 from runbook.diagnose.manifest import ArchiveContents
 from runbook.model.plan import Worker
 from runbook.model.step import Command, Result, RunInputs, Target
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.sessions import plan
 from tests.support.golden import golden
 from tests.support.waits import set_waits
@@ -71,14 +71,14 @@ def well(name: str, number: int, command: Command) -> Result:
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
-    made = FakeResponder(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
+    made = FakeDriver(tmp_path, monkeypatch)
     monkeypatch.chdir(tmp_path)
     answering(made, well)
     return made
 
 
-def answering(responder: FakeResponder, answer: Answering) -> Hosts:
+def answering(responder: FakeDriver, answer: Answering) -> Hosts:
     hosts = Hosts(answer)
     responder.patch.setattr("runbook.diagnose.collect.host_connector", lambda plan, claim: lambda inputs: hosts)
     return hosts
@@ -92,14 +92,14 @@ def unpacked(path: Path) -> dict[str, str]:
         return {m.name: tar.extractfile(m).read().decode() for m in tar.getmembers()}  # type: ignore[union-attr]
 
 
-def diagnosed(responder: FakeResponder, *words: str) -> tuple[dict[str, str], dict[str, Any], str]:
+def diagnosed(responder: FakeDriver, *words: str) -> tuple[dict[str, str], dict[str, Any], str]:
     """The files, the manifest, and what was printed."""
-    typed = responder.type("diagnose", *words, "-o", str(responder.home / "x.tar.zst"))
+    typed = responder.runbook("diagnose", *words, "-o", str(responder.home / "x.tar.zst"))
     files = {name.removeprefix("x/"): text for name, text in unpacked(responder.home / "x.tar.zst").items()}
-    return files, json.loads(files["MANIFEST.json"]), typed.out
+    return files, json.loads(files["MANIFEST.json"]), typed.stdout
 
 
-def left_over(responder: FakeResponder) -> list[str]:
+def left_over(responder: FakeDriver) -> list[str]:
     return [p.name for p in responder.home.iterdir() if "diagnose" in p.name or p.suffix in (".part", ".zst")]
 
 
@@ -116,7 +116,7 @@ def counts(out: str) -> list[str]:
     return [word for word in summary(out).split() if word.isdecimal()][:3]
 
 
-def test_the_archive_has_all_files_under_stable_names(responder: FakeResponder) -> None:
+def test_the_archive_has_all_files_under_stable_names(responder: FakeDriver) -> None:
     files, manifest, out = diagnosed(responder, str(responder.plan_path))
     hosts = {f"hosts/{host}/{topic}.txt" for host in ("m1", "m2", "m3") for topic in LISTED}
     assert set(files) == {*hosts, "plan.yaml", "facts.json", "MANIFEST.json", "README.txt"}
@@ -134,41 +134,41 @@ def test_the_archive_has_all_files_under_stable_names(responder: FakeResponder) 
     assert "Missing:       nothing" in out
 
 
-def test_triage_reads_its_facts_and_knows_of_a_silent_host(responder: FakeResponder) -> None:
+def test_triage_reads_its_facts_and_knows_of_a_silent_host(responder: FakeDriver) -> None:
     answering(responder, lambda name, *more: Result(None, err="no route") if name == "m2" else well(name, *more))
     (responder.home / "facts.json").write_text(diagnosed(responder, str(responder.plan_path))[0]["facts.json"])
-    report = json.loads(responder.type("triage", "--facts", "facts.json", "--output", "json").out)
+    report = json.loads(responder.runbook("triage", "--facts", "facts.json", "--output", "json").stdout)
     assert ("host-silent", "m2") in [(one["id"], one["host"]) for one in report["problems"]]
     assert report["recommended"] not in ("nothing", "survivor", "snapshot")
 
 
 @pytest.mark.parametrize("option", ["--host", "--jump"])
-def test_a_plan_has_its_own_hosts_and_login(responder: FakeResponder, option: str) -> None:
-    responder.type("diagnose", str(responder.plan_path), option, "cp1.invalid", code=2)
+def test_a_plan_has_its_own_hosts_and_login(responder: FakeDriver, option: str) -> None:
+    responder.runbook("diagnose", str(responder.plan_path), option, "cp1.invalid", code=2)
 
 
-def test_the_archive_is_private_and_gets_a_default_name(responder: FakeResponder) -> None:
+def test_the_archive_is_private_and_gets_a_default_name(responder: FakeDriver) -> None:
     old = os.umask(0)
     try:
-        typed = responder.type("diagnose", str(responder.plan_path))
+        typed = responder.runbook("diagnose", str(responder.plan_path))
     finally:
         os.umask(old)
     (made,) = responder.home.glob("*.tar.zst")
     assert stat.S_IMODE(made.stat().st_mode) == 0o600
     assert made.name.startswith("fake-diagnose-2")
-    assert typed.out.startswith(f"{made.name}: ")
+    assert typed.stdout.startswith(f"{made.name}: ")
     assert all(name.startswith(f"{made.name.removesuffix('.tar.zst')}/") for name in unpacked(made))
     next_ = f"tar --zstd -xOf {made.name} {made.name.removesuffix('.tar.zst')}/README.txt"
-    assert typed.out.splitlines()[-1] == f"  {next_}"
+    assert typed.stdout.splitlines()[-1] == f"  {next_}"
     assert left_over(responder) == [made.name]
 
 
-def test_a_run_brings_its_journal_and_report(responder: FakeResponder) -> None:
+def test_a_run_brings_its_journal_and_report(responder: FakeDriver) -> None:
     run = responder.restore()
     files, manifest, out = diagnosed(responder, run.id)
     assert files["run/journal.jsonl"].encode() == run.journal_path.read_bytes(), "nothing in it was to be masked"
     assert files["run/plan.yaml"].encode() == run.plan_path.read_bytes()
-    assert files["run/report.md"] == responder.type("report", run.id).out.removesuffix("\n")
+    assert files["run/report.md"] == responder.runbook("report", run.id).stdout.removesuffix("\n")
     assert run.id in files["run/status.txt"]
     assert "run/debug.log" in files
     assert manifest["run"] == run.id
@@ -182,7 +182,7 @@ def test_a_run_brings_its_journal_and_report(responder: FakeResponder) -> None:
 
 
 @pytest.mark.parametrize("how", ["nothing", "prefix", "plan"])
-def test_the_run_is_selected_by_default_by_a_prefix_or_by_its_plan(responder: FakeResponder, how: str) -> None:
+def test_the_run_is_selected_by_default_by_a_prefix_or_by_its_plan(responder: FakeDriver, how: str) -> None:
     run = responder.restore()
     words = {"nothing": [], "prefix": [run.id[:20]], "plan": [str(responder.plan_path)]}[how]
     files, manifest, _ = diagnosed(responder, *words)
@@ -190,13 +190,13 @@ def test_the_run_is_selected_by_default_by_a_prefix_or_by_its_plan(responder: Fa
     assert ("plan.yaml" in files) == (how == "plan")
 
 
-def test_a_closed_run_of_the_plan_stays_out(responder: FakeResponder) -> None:
+def test_a_closed_run_of_the_plan_stays_out(responder: FakeDriver) -> None:
     run = responder.restore()
-    responder.type("finish", run.id, "--yes")
+    responder.runbook("finish", run.id, "--yes")
     assert diagnosed(responder, str(responder.plan_path))[1]["run"] == ""
 
 
-def test_an_unfinished_run_is_selected_before_a_complete_one(responder: FakeResponder) -> None:
+def test_an_unfinished_run_is_selected_before_a_complete_one(responder: FakeDriver) -> None:
     responder.restore()
     halted = responder.restore(code=4)
     assert diagnosed(responder)[1]["run"] == halted.id
@@ -214,7 +214,7 @@ def test_a_worker_is_not_asked_about_the_control_plane() -> None:
 # Hosts that are half dead.
 
 
-def test_hosts_that_do_not_answer_are_named(responder: FakeResponder) -> None:
+def test_hosts_that_do_not_answer_are_named(responder: FakeDriver) -> None:
     def half(name: str, number: int, command: Command) -> Result:
         silent = name == "m2" or (name == "m3" and number > 4)
         return Result(None, err="no route") if silent else well(name, number, command)
@@ -239,7 +239,7 @@ def test_hosts_that_do_not_answer_are_named(responder: FakeResponder) -> None:
     assert hosts.closed
 
 
-def test_one_question_that_hangs_costs_no_other(responder: FakeResponder) -> None:
+def test_one_question_that_hangs_costs_no_other(responder: FakeDriver) -> None:
     """What stood behind it in the same round trip is asked anew."""
 
     def hangs(name: str, number: int, command: Command) -> Result:
@@ -258,7 +258,7 @@ def await_askers(but: str = "") -> None:
             thread.join()
 
 
-def test_a_host_that_never_comes_back_is_not_waited_for(responder: FakeResponder) -> None:
+def test_a_host_that_never_comes_back_is_not_waited_for(responder: FakeDriver) -> None:
     """The whole has its time, whatever a host does; what was answered before counts."""
     free, only_m3_is_left = threading.Event(), threading.Event()
 
@@ -283,7 +283,7 @@ def test_a_host_that_never_comes_back_is_not_waited_for(responder: FakeResponder
     assert manifest["hosts"]["m3"]["why"] in out
 
 
-def test_answers_that_arrived_in_time_are_kept_even_if_processing_them_is_slow(responder: FakeResponder) -> None:
+def test_answers_that_arrived_in_time_are_kept_even_if_processing_them_is_slow(responder: FakeDriver) -> None:
     set_waits(responder.patch, diagnosis=3600.0)
     slow, skipped = redaction.masked, []
     responder.patch.setattr(ask_hosts, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + sum(skipped)))
@@ -297,7 +297,7 @@ def test_answers_that_arrived_in_time_are_kept_even_if_processing_them_is_slow(r
     assert diagnosed(responder, str(responder.plan_path))[2].count("\nMissing:       nothing\n") == 1
 
 
-def test_a_host_without_sudo_is_a_host_that_did_not_answer(responder: FakeResponder) -> None:
+def test_a_host_without_sudo_is_a_host_that_did_not_answer(responder: FakeDriver) -> None:
     def no_sudo(name: str, number: int, command: Command) -> Result:
         return Result(1, err="sudo refused, nothing was run") if name == "m1" else well(name, number, command)
 
@@ -311,15 +311,15 @@ def nobody(name: str, number: int, command: Command) -> Result:
     return Result(None, err="no route")
 
 
-def test_no_archive_is_written_if_no_host_answers_and_there_is_no_run(responder: FakeResponder) -> None:
+def test_no_archive_is_written_if_no_host_answers_and_there_is_no_run(responder: FakeDriver) -> None:
     answering(responder, nobody)
-    typed = responder.type("diagnose", str(responder.plan_path), code=3)
-    assert "no-host-answers" in typed.err
-    assert "m2: no route" in typed.err
+    typed = responder.runbook("diagnose", str(responder.plan_path), code=3)
+    assert "no-host-answers" in typed.stderr
+    assert "m2: no route" in typed.stderr
     assert left_over(responder) == []
 
 
-def test_the_archive_of_a_run_is_written_even_if_no_host_answers(responder: FakeResponder) -> None:
+def test_the_archive_of_a_run_is_written_even_if_no_host_answers(responder: FakeDriver) -> None:
     run = responder.restore()
     answering(responder, nobody)
     files, manifest, out = diagnosed(responder, run.id)
@@ -328,7 +328,7 @@ def test_the_archive_of_a_run_is_written_even_if_no_host_answers(responder: Fake
     assert not any(host["answered"] for host in manifest["hosts"].values())
 
 
-def test_a_lab_that_is_down_is_treated_like_unreachable_hosts(responder: FakeResponder) -> None:
+def test_a_lab_that_is_down_is_treated_like_unreachable_hosts(responder: FakeDriver) -> None:
     run = responder.restore()
 
     def down(*_: object) -> None:
@@ -338,12 +338,12 @@ def test_a_lab_that_is_down_is_treated_like_unreachable_hosts(responder: FakeRes
     files, _, out = diagnosed(responder, run.id)
     assert "a lab that is not up" in out
     assert files["run/report.md"]
-    responder.type("finish", run.id, "--yes")
-    assert "a lab that is not up" in responder.type("diagnose", str(responder.plan_path), code=2).err
+    responder.runbook("finish", run.id, "--yes")
+    assert "a lab that is not up" in responder.runbook("diagnose", str(responder.plan_path), code=2).stderr
 
 
 @pytest.mark.parametrize("what", ["journal", "plan", "gone"])
-def test_a_damaged_run_can_still_be_diagnosed(responder: FakeResponder, what: str) -> None:
+def test_a_damaged_run_can_still_be_diagnosed(responder: FakeDriver, what: str) -> None:
     run = responder.restore()
     if what == "journal":
         text = run.journal_path.read_text()
@@ -363,7 +363,7 @@ def test_a_damaged_run_can_still_be_diagnosed(responder: FakeResponder, what: st
 # Secrets.
 
 
-def test_what_hosts_and_files_hold_is_masked_and_counted(responder: FakeResponder) -> None:
+def test_what_hosts_and_files_hold_is_masked_and_counted(responder: FakeDriver) -> None:
     responder.plan_path.write_text(
         responder.plan_path.read_text()
         + "  verify: {checks: [{name: a, on: local, run: curl -u me:hunter22 https://x}]}\n"
@@ -392,10 +392,10 @@ def test_what_hosts_and_files_hold_is_masked_and_counted(responder: FakeResponde
     assert f"{3 * len(LISTED)} private key" in out
 
 
-def test_the_json_output_names_the_archive_and_the_missing_hosts(responder: FakeResponder) -> None:
+def test_the_json_output_names_the_archive_and_the_missing_hosts(responder: FakeDriver) -> None:
     answering(responder, lambda name, n, c: nobody(name, n, c) if name == "m3" else well(name, n, c))
-    typed = responder.type("diagnose", str(responder.plan_path), "-o", "a b.tar.zst", "--output", "json")
-    document = json.loads(typed.out)
+    typed = responder.runbook("diagnose", str(responder.plan_path), "-o", "a b.tar.zst", "--output", "json")
+    document = json.loads(typed.stdout)
     assert document["archive"] == "a b.tar.zst"
     assert document["bytes"] == (responder.home / "a b.tar.zst").stat().st_size
     assert document["hosts"]["m3"] == {"answered": False, "why": "no route"}
@@ -407,36 +407,36 @@ def test_the_json_output_names_the_archive_and_the_missing_hosts(responder: Fake
 # Where it is put.
 
 
-def test_no_file_loses_its_place(responder: FakeResponder, tmp_path: Path) -> None:
+def test_no_file_loses_its_place(responder: FakeDriver, tmp_path: Path) -> None:
     hosts = answering(responder, well)
     there = tmp_path / "there"
     there.write_text("mine")
-    typed = responder.type("diagnose", str(responder.plan_path), "-o", str(there), code=2)
-    assert str(there) in typed.err
-    golden(typed.err)
+    typed = responder.runbook("diagnose", str(responder.plan_path), "-o", str(there), code=2)
+    assert str(there) in typed.stderr
+    golden(typed.stderr)
     assert there.read_text() == "mine"
     link = tmp_path / "link"
     link.symlink_to("nowhere")
-    responder.type("diagnose", str(responder.plan_path), "-o", str(link), code=2)
+    responder.runbook("diagnose", str(responder.plan_path), "-o", str(link), code=2)
     assert sum(hosts.asked.values()) == 0, "it is refused before anybody is asked"
 
 
-def test_a_file_that_appears_during_the_collection_is_not_overwritten(responder: FakeResponder, tmp_path: Path) -> None:
+def test_a_file_that_appears_during_the_collection_is_not_overwritten(responder: FakeDriver, tmp_path: Path) -> None:
     def meanwhile(name: str, number: int, command: Command) -> Result:
         (tmp_path / "late.tar.zst").write_text("mine")
         return well(name, number, command)
 
     answering(responder, meanwhile)
-    responder.type("diagnose", str(responder.plan_path), "-o", "late.tar.zst", code=2)
+    responder.runbook("diagnose", str(responder.plan_path), "-o", "late.tar.zst", code=2)
     assert (tmp_path / "late.tar.zst").read_text() == "mine"
     assert left_over(responder) == ["late.tar.zst"]
 
 
-def test_a_place_that_cannot_be_written_is_told_first(responder: FakeResponder) -> None:
+def test_a_place_that_cannot_be_written_is_told_first(responder: FakeDriver) -> None:
     hosts = answering(responder, well)
-    typed = responder.type("diagnose", str(responder.plan_path), "-o", "/nowhere/at/all/x.tar.zst", code=2)
-    assert "No such file or directory" in typed.err
-    golden(typed.err)
+    typed = responder.runbook("diagnose", str(responder.plan_path), "-o", "/nowhere/at/all/x.tar.zst", code=2)
+    assert "No such file or directory" in typed.stderr
+    golden(typed.stderr)
     assert sum(hosts.asked.values()) == 0
 
 
@@ -455,33 +455,31 @@ def test_the_archive_is_renamed_into_place_if_hard_links_fail(tmp_path: Path, mo
 @pytest.mark.parametrize(
     ("file", "inside"), [("a.tar.zst", "a"), ("a", "a"), (".tar.zst", "diagnose"), ("a b.zst", "a b"), ("..a", "..a")]
 )
-def test_names_inside_are_relative_whatever_the_file_is_called(
-    responder: FakeResponder, file: str, inside: str
-) -> None:
-    responder.type("diagnose", str(responder.plan_path), "-o", file)
+def test_names_inside_are_relative_whatever_the_file_is_called(responder: FakeDriver, file: str, inside: str) -> None:
+    responder.runbook("diagnose", str(responder.plan_path), "-o", file)
     assert {name.partition("/")[0] for name in unpacked(responder.home / file)} == {inside}
 
 
-def test_a_full_disk_leaves_nothing_behind(responder: FakeResponder) -> None:
+def test_a_full_disk_leaves_nothing_behind(responder: FakeDriver) -> None:
     run = responder.restore()
 
     def full(*_: object, **__: object) -> None:
         raise OSError(28, "No space left on device")
 
     responder.patch.setattr(tarfile.TarFile, "addfile", full)
-    typed = responder.type("diagnose", run.id, code=1)
-    assert "No space left on device" in typed.err
-    golden(typed.err.partition(".tar.zst: ")[2])
+    typed = responder.runbook("diagnose", run.id, code=1)
+    assert "No space left on device" in typed.stderr
+    golden(typed.stderr.partition(".tar.zst: ")[2])
     assert left_over(responder) == []
 
 
-def test_an_interruption_leaves_nothing_behind(responder: FakeResponder) -> None:
+def test_an_interruption_leaves_nothing_behind(responder: FakeDriver) -> None:
     def interrupted(name: str, number: int, command: Command) -> Result:
         raise KeyboardInterrupt
 
     hosts = answering(responder, interrupted)
-    typed = responder.type("diagnose", str(responder.plan_path), code=130)
-    golden(typed.err)
+    typed = responder.runbook("diagnose", str(responder.plan_path), code=130)
+    golden(typed.stderr)
     assert left_over(responder) == []
     assert hosts.closed
 
@@ -499,21 +497,21 @@ def test_an_interruption_leaves_nothing_behind(responder: FakeResponder) -> None
         (["broken.yml"], "broken.yml:1:"),
     ],
 )
-def test_what_is_typed_wrong_is_told(responder: FakeResponder, words: list[str], says: str) -> None:
+def test_what_is_typed_wrong_is_told(responder: FakeDriver, words: list[str], says: str) -> None:
     (responder.home / "broken.yml").write_text("kind: EtcdRestore\n")
-    typed = responder.type("diagnose", *words, code=2)
-    assert says in typed.err
-    golden(typed.err.splitlines()[0])
+    typed = responder.runbook("diagnose", *words, code=2)
+    assert says in typed.stderr
+    golden(typed.stderr.splitlines()[0])
     assert left_over(responder) == []
 
 
-def test_an_unknown_run_among_known_ones_lists_them(responder: FakeResponder) -> None:
+def test_an_unknown_run_among_known_ones_lists_them(responder: FakeDriver) -> None:
     run = responder.restore()
-    typed = responder.type("diagnose", "nosuch", code=2)
+    typed = responder.runbook("diagnose", "nosuch", code=2)
     assert typed.next == [f"runbook diagnose {run.id}"]
 
 
-def test_a_plan_file_needs_no_extension(responder: FakeResponder) -> None:
+def test_a_plan_file_needs_no_extension(responder: FakeDriver) -> None:
     shutil.copy(responder.plan_path, responder.home / "plan")
     assert diagnosed(responder, "plan")[1]["hosts"]["m1"]["answered"]
 

@@ -10,7 +10,7 @@ from runbook.base.errors import UsageError
 from runbook.guidance.approved_plan import apply_settings_file
 from runbook.planfile import load as planfile
 from runbook.procedures.replay import replay
-from tests.support.fake.responder import PLAN
+from tests.support.driver.fake import PLAN
 
 
 def check_out(directory: Path, source: str = "snapshot.db") -> Path:

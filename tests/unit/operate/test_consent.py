@@ -25,7 +25,7 @@ from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.view.preview import estimate
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.sessions import SHA256
 from tests.support.patching import everywhere
 
@@ -35,18 +35,18 @@ LOST = Finding("WhatIsLost", "", Severity.WARNS, "created 310 (pods 300, secrets
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
-    return FakeResponder(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
+    return FakeDriver(tmp_path, monkeypatch)
 
 
 @pytest.fixture
-def long_prompt(responder: FakeResponder) -> None:
+def long_prompt(responder: FakeDriver) -> None:
     """Each answer follows a wait."""
     responder.patch.setattr(prompt, "uptime", itertools.count(step=prompt.WAIT_SECONDS).__next__)
 
 
 @pytest.fixture
-def questions(responder: FakeResponder) -> list[str]:
+def questions(responder: FakeDriver) -> list[str]:
     """The questions that a person at a terminal is asked; each is declined."""
     asked: list[str] = []
 
@@ -61,11 +61,9 @@ def questions(responder: FakeResponder) -> list[str]:
     return asked
 
 
-def test_the_question_names_the_loss_the_warnings_and_the_way_back(
-    responder: FakeResponder, questions: list[str]
-) -> None:
+def test_the_question_names_the_loss_the_warnings_and_the_way_back(responder: FakeDriver, questions: list[str]) -> None:
     responder.findings["preflight"] = [LOST, Finding("Clock", "m2", Severity.WARNS, "its clock is 9 s behind")]
-    responder.type("run", str(responder.plan_path), code=2)
+    responder.runbook("run", str(responder.plan_path), code=2)
     (question,) = questions
     for part in ("created 310", "save the new objects first", "m1 (10.0.1.10)", "its clock is 9 s behind", "rollback"):
         assert part in question
@@ -80,7 +78,7 @@ def loss(created: int | None, changed: int = 0) -> Finding:
     return replace(LOST, data={} if created is None else {"created": created, "changed": changed, "deleted": 0})
 
 
-def under_the_lock(responder: FakeResponder, first: Finding, *later: Finding) -> list[str]:
+def under_the_lock(responder: FakeDriver, first: Finding, *later: Finding) -> list[str]:
     """Each time that the hosts are locked, the checks find the next of ``later``. Returns the questions asked."""
     asked: list[str] = []
     found = [first, *later]
@@ -99,30 +97,30 @@ def under_the_lock(responder: FakeResponder, first: Finding, *later: Finding) ->
     return asked
 
 
-def test_a_greater_loss_under_the_lock_asks_nothing(responder: FakeResponder) -> None:
+def test_a_greater_loss_under_the_lock_asks_nothing(responder: FakeDriver) -> None:
     asked = under_the_lock(responder, loss(310), loss(400))
-    responder.type("run", str(responder.plan_path))
+    responder.runbook("run", str(responder.plan_path))
     assert (len(asked), len(all_runs())) == (1, 1)
 
 
 @pytest.mark.usefixtures("long_prompt")
-def test_a_blocker_under_the_lock_undoes_the_run(responder: FakeResponder) -> None:
+def test_a_blocker_under_the_lock_undoes_the_run(responder: FakeDriver) -> None:
     under_the_lock(responder, loss(310), FULL)
-    responder.type("run", str(responder.plan_path), code=3)
+    responder.runbook("run", str(responder.plan_path), code=3)
     (history,) = map(replay_run, all_runs())
     assert (history.was_refused, history.closed, history.steps["LockHosts"]) == (True, True, "UNDONE")
     assert not history.has_begun("SaveManifests")
 
 
 def test_the_dry_run_shows_free_space_snapshot_size_and_a_time_estimate_from_an_earlier_run(
-    responder: FakeResponder, questions: list[str]
+    responder: FakeDriver, questions: list[str]
 ) -> None:
     responder.findings["preflight"] = [
         Finding("SnapshotWhole", "", Severity.OK, "whole", data={"bytes": 800 << 20}),
         Finding("DiskSpace", "m1", Severity.OK, "12 GiB free"),
     ]
-    responder.type("run", str(responder.plan_path), code=2)
-    dry_run = responder.type("preview", "--check", str(responder.plan_path)).out
+    responder.runbook("run", str(responder.plan_path), code=2)
+    dry_run = responder.runbook("preview", "--check", str(responder.plan_path)).stdout
     assert all(part in dry_run and part not in questions[0] for part in ("12 GiB free", size(800 << 20)))
     run = responder.restore()
     earlier = estimate.find_earlier_timings(responder.plan)
@@ -131,7 +129,7 @@ def test_the_dry_run_shows_free_space_snapshot_size_and_a_time_estimate_from_an_
     assert earlier.seconds_for(1 << 20) is None
     assert estimate.find_earlier_timings(replace(responder.plan, nodes=responder.plan.nodes[:1])) is None
     message = estimate.describe_estimate(earlier, 800 << 20)
-    assert message in responder.type("preview", "--check", str(responder.plan_path)).out
+    assert message in responder.runbook("preview", "--check", str(responder.plan_path)).stdout
 
 
 def test_only_a_slow_copy_is_named_before_the_question() -> None:
@@ -141,55 +139,55 @@ def test_only_a_slow_copy_is_named_before_the_question() -> None:
 
 
 def test_a_minor_warning_is_counted_at_the_prompt_and_stands_in_the_log(
-    responder: FakeResponder, questions: list[str]
+    responder: FakeDriver, questions: list[str]
 ) -> None:
     responder.findings["preflight"] = [
         Finding("Webhooks", "", Severity.WARNS, "no URL", rank=Rank.MINOR),
         Finding("Clocks", "m1", Severity.WARNS, "a late clock"),
     ]
-    responder.type("run", str(responder.plan_path), code=2)
+    responder.runbook("run", str(responder.plan_path), code=2)
     assert ["no URL" in questions[0], "1 minor" in questions[0], "a late clock" in questions[0]] == [False, True, True]
-    ran = responder.type("run", str(responder.plan_path), "--yes")
-    assert all(saw in ran.out + ran.err for saw in ("no URL", "a late clock"))
+    ran = responder.runbook("run", str(responder.plan_path), "--yes")
+    assert all(saw in ran.stdout + ran.stderr for saw in ("no URL", "a late clock"))
     (history,) = map(replay_run, all_runs())
     ranks = {finding.saw: finding.rank for finding in history.findings if finding.severity is Severity.WARNS}
     assert ranks == {"no URL": Rank.MINOR, "a late clock": Rank.UNRANKED}
 
 
-def test_a_finding_that_blocks_comes_before_any_question(responder: FakeResponder, questions: list[str]) -> None:
+def test_a_finding_that_blocks_comes_before_any_question(responder: FakeDriver, questions: list[str]) -> None:
     responder.findings["preflight"] = [
         LOST,
         Finding("DiskSpace", "m3", Severity.BLOCKS, "1 MiB free", "free disk space"),
     ]
-    typed = responder.type("run", str(responder.plan_path), code=3)
+    typed = responder.runbook("run", str(responder.plan_path), code=3)
     assert not questions
-    assert "m3: 1 MiB free" in typed.err
-    assert "checks-failed" in typed.err
-    assert len(typed.err.splitlines()) <= 8
+    assert "m3: 1 MiB free" in typed.stderr
+    assert "checks-failed" in typed.stderr
+    assert len(typed.stderr.splitlines()) <= 8
     assert not all_runs()
 
 
 @pytest.mark.parametrize(("silent", "offered"), [(["m3"], True), (["m2", "m3"], False)])
 def test_a_dead_minority_may_be_left_out(
-    responder: FakeResponder, questions: list[str], silent: list[str], *, offered: bool
+    responder: FakeDriver, questions: list[str], silent: list[str], *, offered: bool
 ) -> None:
     dead = HostFailureCause.UNREACHABLE
     responder.findings["preflight"] = [
         Finding("Reachable", name, Severity.BLOCKS, "no answer", "boot", code=dead) for name in silent
     ]
-    typed = responder.type("run", str(responder.plan_path), code=3)
+    typed = responder.runbook("run", str(responder.plan_path), code=3)
     assert not questions
-    assert ("--without m3" in typed.err) is offered
+    assert ("--without m3" in typed.stderr) is offered
 
 
-def test_without_a_question_nothing_is_checked_twice(responder: FakeResponder, questions: list[str]) -> None:
+def test_without_a_question_nothing_is_checked_twice(responder: FakeDriver, questions: list[str]) -> None:
     responder.findings["preflight"] = [LOST]
-    responder.type("run", str(responder.plan_path), "--yes")
+    responder.runbook("run", str(responder.plan_path), "--yes")
     assert not questions
     assert len(all_runs()) == 1
 
 
-def while_the_prompt_waits(responder: FakeResponder, *then: Finding, before: Sequence[Finding] = ()) -> list[set[str]]:
+def while_the_prompt_waits(responder: FakeDriver, *then: Finding, before: Sequence[Finding] = ()) -> list[set[str]]:
     """The findings change during the prompt, and only a check that runs sees its own. Returns each pass's checks."""
     passes: list[set[str]] = []
     true = list(before)
@@ -208,10 +206,10 @@ def while_the_prompt_waits(responder: FakeResponder, *then: Finding, before: Seq
     return passes
 
 
-def test_after_a_short_prompt_the_guards_are_repeated_once(responder: FakeResponder) -> None:
+def test_after_a_short_prompt_the_guards_are_repeated_once(responder: FakeDriver) -> None:
     late = Finding("Clocks", "m2", Severity.WARNS, "9 s behind")
     passes = while_the_prompt_waits(responder, late, LOST, before=[late, LOST])
-    responder.type("run", str(responder.plan_path))
+    responder.runbook("run", str(responder.plan_path))
     guards = ids(RESTORE.first_checks.only(lambda check: bool(check.guards)))
     of_unchanged_data = {"SnapshotWhole", "SnapshotContent", "BackupsCluster", "NewerDisk"}
     assert passes == [
@@ -228,10 +226,10 @@ def test_after_a_short_prompt_the_guards_are_repeated_once(responder: FakeRespon
 )
 @pytest.mark.usefixtures("long_prompt")
 def test_a_fault_that_arises_during_a_long_prompt_refuses_the_run(
-    responder: FakeResponder, check: str, locked: bool
+    responder: FakeDriver, check: str, locked: bool
 ) -> None:
     while_the_prompt_waits(responder, Finding(check, "m2", Severity.BLOCKS, "a new fault", "mend it"))
-    assert "m2: a new fault" in responder.type("run", str(responder.plan_path), code=3).err
+    assert "m2: a new fault" in responder.runbook("run", str(responder.plan_path), code=3).stderr
     (history,) = map(replay_run, all_runs())
     assert (history.was_refused, history.has_begun("LockHosts"), history.has_begun("SaveManifests")) == (
         True,
@@ -241,22 +239,22 @@ def test_a_fault_that_arises_during_a_long_prompt_refuses_the_run(
 
 
 @pytest.mark.usefixtures("long_prompt")
-def test_a_warning_that_is_mended_during_the_prompt_no_longer_counts(responder: FakeResponder) -> None:
+def test_a_warning_that_is_mended_during_the_prompt_no_longer_counts(responder: FakeDriver) -> None:
     while_the_prompt_waits(responder, before=[Finding("DiskSpace", "m2", Severity.WARNS, "little room", "free some")])
-    responder.type("run", str(responder.plan_path))
-    assert json.loads(responder.type("status", "--output", "json").out)["open_warnings"] == []
+    responder.runbook("run", str(responder.plan_path))
+    assert json.loads(responder.runbook("status", "--output", "json").stdout)["open_warnings"] == []
 
 
 @pytest.mark.parametrize(("silent", "code"), [(False, 3), (True, 4)])
-def test_an_interrupt_under_the_lock_skips_no_check(responder: FakeResponder, silent: bool, code: int) -> None:
+def test_an_interrupt_under_the_lock_skips_no_check(responder: FakeDriver, silent: bool, code: int) -> None:
     while_the_prompt_waits(responder, replace(FULL, silent=silent))
     with mock.patch.object(Guard, "reconsider", side_effect=KeyboardInterrupt):
-        responder.type("run", str(responder.plan_path), code=130)
-    responder.type("resume", code=code)
+        responder.runbook("run", str(responder.plan_path), code=130)
+    responder.runbook("resume", code=code)
     assert not replay_run(all_runs()[0]).has_begun("SaveManifests")
 
 
-def test_a_run_is_bound_to_the_snapshot_that_the_prompt_showed(responder: FakeResponder) -> None:
+def test_a_run_is_bound_to_the_snapshot_that_the_prompt_showed(responder: FakeDriver) -> None:
     responder.plan_path.write_text(responder.plan_path.read_text().replace("file://", "host://m1"))
     everywhere(
         responder.patch, "runbook.operate.planning.run_inputs.offline_inputs", lambda _: (RunInputs(), "on a node")
@@ -268,30 +266,30 @@ def test_a_run_is_bound_to_the_snapshot_that_the_prompt_showed(responder: FakeRe
         "runbook.cli.run.build_confirmer",
         lambda *_, **__: lambda _: source.put("/s.db", "a newer one"),
     )
-    responder.type("run", str(responder.plan_path), code=3)
+    responder.runbook("run", str(responder.plan_path), code=3)
     assert replay_run(all_runs()[0]).header["snapshot_sha256"] == SHA256
 
 
-def test_a_doubtful_way_back_is_not_promised(responder: FakeResponder, questions: list[str]) -> None:
+def test_a_doubtful_way_back_is_not_promised(responder: FakeDriver, questions: list[str]) -> None:
     for severity in (Severity.OK, Severity.WARNS):
         responder.findings["preflight"] = [Finding("WayBack", "m1", severity, "seen")]
-        responder.type("run", str(responder.plan_path), code=2)
+        responder.runbook("run", str(responder.plan_path), code=2)
     assert ["may be impossible" in question for question in questions] == [False, True]
 
 
 @pytest.mark.usefixtures("long_prompt")
-def test_a_run_that_is_refused_under_the_lock_says_to_resume_cluster_api(responder: FakeResponder) -> None:
+def test_a_run_that_is_refused_under_the_lock_says_to_resume_cluster_api(responder: FakeDriver) -> None:
     cluster = {"cluster_api": {"namespace": "eu", "name": "prod"}}
     under_the_lock(
         responder, Finding("ClusterApiRestore", "", Severity.WARNS, "managed", "pause it", data=cluster), FULL
     )
-    assert '"paused":false' in responder.type("run", str(responder.plan_path), code=3).err
+    assert '"paused":false' in responder.runbook("run", str(responder.plan_path), code=3).stderr
 
 
 @pytest.mark.usefixtures("long_prompt")
-def test_a_warning_of_the_prompt_is_not_printed_again(responder: FakeResponder) -> None:
+def test_a_warning_of_the_prompt_is_not_printed_again(responder: FakeDriver) -> None:
     late = Finding("Clocks", "m2", Severity.WARNS, "9 s behind")
     tight = Finding("DiskSpace", "m2", Severity.WARNS, "little room", "free some")
     while_the_prompt_waits(responder, late, tight, before=[late])
-    progress = responder.type("run", str(responder.plan_path)).err
+    progress = responder.runbook("run", str(responder.plan_path)).stderr
     assert (late.saw in progress, tight.saw in progress) == (False, True)

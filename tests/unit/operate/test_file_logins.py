@@ -11,7 +11,7 @@ from runbook.guidance.plan_handle import is_same_operation
 from runbook.model.plan import Plan
 from runbook.operate.adopt.file_logins import text_with_logins
 from runbook.planfile import load as planfile
-from tests.support.fake.responder import PLAN
+from tests.support.driver.fake import PLAN
 
 REPAIR = PLAN.replace("EtcdRestore", "EtcdRepair").replace(
     'snapshot: {from: "file:///s.db"}', "repair: [{restart: m1}]"

@@ -45,16 +45,16 @@ def test_a_colleague_sees_takes_over_and_ends_a_run_with_another_snapshot(team: 
     assert team.ends("resume", FILE, code=6) == "run-locked"
     assert not (team.home / "colleague").exists()
 
-    adopted = team.type("adopt", FILE)
-    assert "Ask the {team}." in adopted.out
-    assert "--approve-local" not in adopted.out
-    team.type("resume", FILE)
+    adopted = team.runbook("adopt", FILE)
+    assert "Ask the {team}." in adopted.stdout
+    assert "--approve-local" not in adopted.stdout
+    team.runbook("resume", FILE)
     assert (list(team.home.rglob("here")), team.data, team.warnings) == ([directory / "here"], {SNAPSHOT}, [])
-    team.type("finish", FILE, "--yes")
+    team.runbook("finish", FILE, "--yes")
     assert team.document("report", FILE)["run"] == run.id
     assert team.ends("status", FILE, code=2) == "no-run-known"
-    no_run = team.type("status", FILE, code=2)
-    assert "a run may also never have reached the hosts" in " ".join(no_run.err.split())
+    no_run = team.runbook("status", FILE, code=2)
+    assert "a run may also never have reached the hosts" in " ".join(no_run.stderr.split())
     assert no_run.next[-1].startswith(f"runbook triage {FILE}" if source else "runbook triage --host")
 
 
@@ -63,12 +63,12 @@ def test_the_first_machine_learns_of_the_takeover_and_of_the_end(team: Colleague
     team.check_out()
     assert team.document("status", FILE, "--from-hosts")["next"][0] == f"runbook resume {run.id}"
     team.use_machine("colleague")
-    team.type("adopt", FILE)
+    team.runbook("adopt", FILE)
     team.use_machine("state")
     assert team.document("status", "--from-hosts")["next"][0].startswith("runbook adopt --host")
     assert team.ends("finish", FILE, "--yes", code=2) == "run-not-finished"
     team.use_machine("colleague")
-    team.type("rollback", FILE)
+    team.runbook("rollback", FILE)
     assert team.ran == ["a", "undo a"]
 
     team.use_machine("state")
@@ -76,7 +76,7 @@ def test_the_first_machine_learns_of_the_takeover_and_of_the_end(team: Colleague
     assert team.ends("finish", FILE, "--yes", code=2) == "run-not-finished"
     team.silent = set()
     advice = team.document("status", FILE, "--from-hosts", code=2)["next"][0]
-    team.type(*shlex.split(advice)[1:], "--yes")
+    team.runbook(*shlex.split(advice)[1:], "--yes")
     assert replay_run(run).ended_elsewhere
 
 
@@ -91,7 +91,7 @@ def test_a_paused_run_that_a_newer_process_has_claimed_may_be_in_progress(
     team.patch.setattr("runbook.operate.adopt.status_from_hosts.read_lock_holders", lambda *_: locks)
     team.check_out()
     team.use_machine("colleague")
-    team.type("status", FILE, "--exit-code", code=code)
+    team.runbook("status", FILE, "--exit-code", code=code)
 
 
 def test_refused_runs_do_not_count_and_several_are_listed(team: Colleagues) -> None:
@@ -105,12 +105,12 @@ def test_refused_runs_do_not_count_and_several_are_listed(team: Colleagues) -> N
     team.raise_bump()
     second = team.restore("--pause-at", "before-outage", code=4)
     for verb in ("report", "finish", "serve"):
-        refused = team.type(verb, FILE, code=2)
-        assert all(text in refused.err for text in (first.id, second.id, "run-ambiguous"))
-    team.type("resume", FILE)
+        refused = team.runbook(verb, FILE, code=2)
+        assert all(text in refused.stderr for text in (first.id, second.id, "run-ambiguous"))
+    team.runbook("resume", FILE)
     team.use_machine("colleague")
-    refused = team.type("adopt", FILE, code=2)
-    assert all(text in refused.err for text in (first.id, second.id, "run-ambiguous"))
+    refused = team.runbook("adopt", FILE, code=2)
+    assert all(text in refused.stderr for text in (first.id, second.id, "run-ambiguous"))
     (advice,) = team.document("status", FILE, "--run", second.id)["next"]
     assert team.document(*shlex.split(advice)[1:])["run"] == second.id
 
@@ -135,7 +135,7 @@ def test_the_file_gives_the_logins_but_approves_no_other_commands(team: Colleagu
     assert (plan.nodes[1].ssh.user, plan.nodes[1].ssh.identity_file) == ("ops", directory / "key")
     assert team.ends("resume", FILE, code=4) == "local-not-approved"
     assert "spec.steps" in team.warnings[0]
-    team.type("resume", FILE, "--approve-local", digest)
+    team.runbook("resume", FILE, "--approve-local", digest)
     assert (directory / "here").exists()
 
 
@@ -159,23 +159,23 @@ def test_after_adopt_by_host_the_same_plan_approves_and_sets_the_directory(team:
     approval = f"{run.id} --approve-local {adopted['local_checks_digest']}"
     assert adopted["next"] == [f"runbook resume {approval}", f"runbook rollback {approval}"]
     directory = team.check_out()
-    team.type("resume", "--plan", FILE)
+    team.runbook("resume", "--plan", FILE)
     assert list(team.home.rglob("here")) == [directory / "here"]
 
 
 def test_an_approval_warns_of_scripts_that_are_not_here(team: Colleagues) -> None:
     team.write(step("a", undo="./argo.sh continue"), pause("before-outage"))
     team.stops()
-    team.type("rollback", "--approve-local", team.adopt()["local_checks_digest"], code=7)
+    team.runbook("rollback", "--approve-local", team.adopt()["local_checks_digest"], code=7)
     assert "./argo.sh" in team.warnings[0]
 
 
 def test_the_plan_still_names_a_run_whose_undo_has_failed(team: Colleagues) -> None:
     team.write(step("a", undo="rm held"), pause("before-outage"))
     team.stops()
-    team.type("rollback", str(team.plan_path), code=7)
+    team.runbook("rollback", str(team.plan_path), code=7)
     (team.home / "held").touch()
-    team.type("rollback", str(team.plan_path))
+    team.runbook("rollback", str(team.plan_path))
     assert not (team.home / "held").exists()
 
 
@@ -184,7 +184,7 @@ def test_a_copy_of_the_plan_without_its_scripts_leaves_the_steps_where_they_are(
     team.write(pause("before-outage"), step("b", run="sh argo.sh"))
     team.stops()
     team.check_out()
-    team.type("resume", "--plan", FILE)
+    team.runbook("resume", "--plan", FILE)
     assert list(team.home.rglob("here")) == [team.home / "here"]
 
 
@@ -197,19 +197,19 @@ def test_resume_adds_pauses_that_lie_ahead(team: Colleagues) -> None:
     assert team.ends("resume", "--pause-at", POINTS[1], code=2) == "step-option"
     team.check_out()
     team.use_machine("colleague")
-    team.type("adopt", FILE)
+    team.runbook("adopt", FILE)
     assert team.ends("resume", code=4) == "paused"
     assert team.ran == list(POINTS[:2])
-    team.type("resume")
+    team.runbook("resume")
     assert (team.ran, team.status["other_steps"]) == (list(POINTS), False)
-    team.type("report")
+    team.runbook("report")
 
 
 @pytest.mark.parametrize(("command", "directory"), [("touch here", "checkout/prod"), ("touch ./here", "")])
 def test_steps_move_only_to_a_file_with_the_runs_own_commands(team: Colleagues, command: str, directory: str) -> None:
     team.stops()
     team.check_out("touch here", command)
-    team.type("resume", "--plan", FILE)
+    team.runbook("resume", "--plan", FILE)
     assert list(team.home.rglob("here")) == [team.home / directory / "here"]
 
 
@@ -217,7 +217,7 @@ def test_the_webhooks_are_the_files_with_their_secrets(team: Colleagues) -> None
     team.stops()
     team.check_out("  steps:", "  notify: [{urlFrom: {env: URL}, headersFrom: {env: MINE}, on: [paused]}]\n  steps:")
     team.use_machine("colleague")
-    team.type("adopt", FILE)
+    team.runbook("adopt", FILE)
     (run,) = all_runs()
     plan = try_load_plan(run, replay_run(run))
     assert plan
@@ -229,7 +229,7 @@ def test_a_locked_host_leads_to_a_look_before_a_takeover(team: Colleagues, name:
     run = team.restore(code=4)
     team.check_out("name: fake", f"name: {name}")
     team.use_machine("colleague")
-    (refusal,) = team.results(team.type("run", FILE, "--yes", "--output", "json", code=6))
+    (refusal,) = team.results(team.runbook("run", FILE, "--yes", "--output", "json", code=6))
     assert refusal["next"][0] == f"runbook status {FILE} --run {run.id}"
     (advice,) = team.document(*shlex.split(refusal["next"][0])[1:])["next"]
     assert advice.startswith(takeover)
@@ -238,7 +238,7 @@ def test_a_locked_host_leads_to_a_look_before_a_takeover(team: Colleagues, name:
 
 def test_a_paused_run_is_halted_only_in_json(team: Colleagues) -> None:
     paused_run = team.restore(code=4)
-    assert "halted" not in team.type("finish", paused_run.id, "--yes", code=2).err.replace(str(team.home), "")
+    assert "halted" not in team.runbook("finish", paused_run.id, "--yes", code=2).stderr.replace(str(team.home), "")
     (other,) = list_other_open_runs(Run(team.home / "another"))
     assert (other["state"], other["display_state"]) == ("halted", "paused")
 
@@ -249,11 +249,11 @@ def test_an_undo_is_tried_again_while_a_node_stays_absent(team: Colleagues, poin
     team.silent = {"m1"}
     team.world.hosts["m1"].reachable = False
     run = team.restore("--without", "m1", code=4)
-    team.type("rollback", "--discard-writes", code=7)
+    team.runbook("rollback", "--discard-writes", code=7)
     assert team.ends("rollback", code=7) == "undo-by-hand"
     assert f"runbook rollback {run.id}" in team.status["next"]
     (team.home / "held").touch()
-    team.type("rollback")
+    team.runbook("rollback")
     assert not (team.home / "held").exists()
 
 

@@ -35,9 +35,9 @@ from runbook.runs.journal import FIRST_PREV, line_sha256
 from runbook.runs.replicas import JOURNAL_FILE
 from runbook.runs.signing import PUBLIC_KEY_FIELD
 from tests.support.adoption import HOSTS, RUN, YAML, AdoptionScene, DirectoryHosts, place
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts, FaultInjector
 from tests.support.fake.machine import FakeHost
-from tests.support.fake.responder import FakeResponder
 from tests.support.fake.sessions import plan
 from tests.support.fake.world import World
 from tests.support.forgeries import EVIL as EVIL_KEY
@@ -239,21 +239,21 @@ def test_a_listing_without_end_is_judged_quickly() -> None:
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
-    return FakeResponder(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
+    return FakeDriver(tmp_path, monkeypatch)
 
 
-def copy_on(responder: FakeResponder, host: str, run: str) -> str:
+def copy_on(responder: FakeDriver, host: str, run: str) -> str:
     return responder.world.hosts[host].read(f"/var/lib/etcd-runbook/{run}/{JOURNAL_FILE}") or ""
 
 
-def put(responder: FakeResponder, run: str, text: str, *hosts: str) -> None:
+def put(responder: FakeDriver, run: str, text: str, *hosts: str) -> None:
     for host in hosts:
         responder.world.hosts[host].put(f"/var/lib/etcd-runbook/{run}/{JOURNAL_FILE}", text)
 
 
 def test_journal_lines_that_a_host_reveals_late_can_be_bypassed_by_leaving_the_host_out(
-    responder: FakeResponder,
+    responder: FakeDriver,
 ) -> None:
     """It hid the newest lines of a lost engine from the adopter, and shows them each time that the run is resumed."""
     responder.findings["verify"] = [Finding("Nodes", "m1", Severity.BLOCKS, "not ready")]
@@ -267,14 +267,14 @@ def test_journal_lines_that_a_host_reveals_late_can_be_bypassed_by_leaving_the_h
     put(responder, run.id, run.journal_path.read_text(), "m1", "m2")
     put(responder, run.id, raw.decode(), "m3")
     responder.findings["verify"] = []
-    stopped = responder.type("resume", run.id, code=4)
+    stopped = responder.runbook("resume", run.id, code=4)
     (without,) = (command for command in stopped.next if "--without m3" in command)
-    responder.type(*without.partition("   # ")[0].split()[1:])
+    responder.runbook(*without.partition("   # ")[0].split()[1:])
 
 
 @pytest.mark.parametrize("back", [("m1", "m2"), ("m1",)], ids=",".join)
 def test_a_run_that_a_hostile_host_made_up_is_not_copied_to_the_other_hosts(
-    responder: FakeResponder, back: tuple[str, ...]
+    responder: FakeDriver, back: tuple[str, ...]
 ) -> None:
     """The other hosts were silent while it was adopted from the hostile host alone."""
     responder.findings["verify"] = [Finding("Nodes", "m1", Severity.BLOCKS, "not ready")]
@@ -286,13 +286,13 @@ def test_a_run_that_a_hostile_host_made_up_is_not_copied_to_the_other_hosts(
         book.append("adopted", {"owner": "bb", "alone": ["only m3 of m1, m2, m3 gave a copy"]})
     put(responder, run.id, run.journal_path.read_text(), "m3")
     responder.silent = {"m1", "m2"} - set(back)
-    stopped = responder.type("resume", run.id, code=4)
+    stopped = responder.runbook("resume", run.id, code=4)
     assert any("runbook adopt" in command for command in stopped.next)
     assert {copy_on(responder, name, run.id) for name in ("m1", "m2")} == {honest}
 
 
 @pytest.mark.parametrize("said", [2**63 - 1, 2**64 - 1, 2**62 + 1])
-def test_a_revision_that_no_cluster_reaches_does_not_raise_the_others(responder: FakeResponder, said: int) -> None:
+def test_a_revision_that_no_cluster_reaches_does_not_raise_the_others(responder: FakeDriver, said: int) -> None:
     """A rollback restores above all revisions that were shown. Near the end of 64 bits etcd could write no more."""
     run = responder.restore()
     header = responder.world._header
@@ -301,5 +301,5 @@ def test_a_revision_that_no_cluster_reaches_does_not_raise_the_others(responder:
         return header(host, name) | ({"revision": said} if host.name == "m3" else {})
 
     responder.patch.setattr(responder.world, "_header", lies)
-    responder.type("rollback", run.id, "--discard-writes", code=None)
+    responder.runbook("rollback", run.id, "--discard-writes", code=None)
     assert 0 < replay_run(run).generation.bump < 2**40

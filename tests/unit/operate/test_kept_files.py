@@ -10,8 +10,8 @@ import pytest
 from runbook.model.step import Result
 from runbook.model.transport import CLAIM_NOT_RECORDED, HOST_LOCK_PATH
 from runbook.operate.wrap_up.loss_count import LossCounter
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
-from tests.support.fake.responder import FakeResponder
 from tests.support.waiting_cluster import WaitingCluster
 
 pytestmark = pytest.mark.slow
@@ -36,7 +36,7 @@ def other_cluster_on(*hosts):
 @pytest.fixture
 def cluster(tmp_path, monkeypatch):
     """The checks find 20 new objects."""
-    return WaitingCluster(FakeResponder(tmp_path, monkeypatch))
+    return WaitingCluster(FakeDriver(tmp_path, monkeypatch))
 
 
 @pytest.fixture
@@ -52,12 +52,12 @@ def disks_show(responder, *counts):
 
 
 def lost(responder):
-    return json.loads(responder.type("status", "--output=json").out)["lost"]
+    return json.loads(responder.runbook("status", "--output=json").stdout)["lost"]
 
 
 def finish(responder, *words):
     """Type `finish`, and return the `kept` of its result."""
-    (result,) = responder.results(responder.type("finish", *words, "--yes", "--output=json"))
+    (result,) = responder.results(responder.runbook("finish", *words, "--yes", "--output=json"))
     return result["kept"]
 
 
@@ -113,7 +113,7 @@ def test_writes_from_a_pause_are_deleted_only_after_a_confirmation(
     if has_terminal:
         cluster.agrees = 2  # `finish` asks too
         cluster.give_a_terminal()
-    responder.type("resume", *options)
+    responder.runbook("resume", *options)
     finish(responder)
     assert list_hosts_with_set_aside_data(responder) == keeping_hosts
 
@@ -121,7 +121,7 @@ def test_writes_from_a_pause_are_deleted_only_after_a_confirmation(
 def test_a_resume_within_the_outage_does_not_undo_the_confirmation(cluster):
     disks_show(cluster.responder, written_since_consent(30))
     cluster.interrupt("SwapData", "run", str(cluster.responder.plan_path), "--yes")
-    cluster.responder.type("resume")
+    cluster.responder.runbook("resume")
     assert finish(cluster.responder) == []
 
 
@@ -131,22 +131,22 @@ def test_yes_within_the_outage_does_not_accept_the_writes_of_an_earlier_pause(cl
     responder.restore("--pause-at", "before-outage", code=4)
     cluster.write()
     cluster.interrupt("SwapData", "resume")
-    responder.type("resume", "--yes")
+    responder.runbook("resume", "--yes")
     assert {entry["reason"] for entry in finish(responder)} == {"unaccepted"}
 
 
 def test_a_run_that_only_keeps_files_is_closed_and_its_advice_removes_them(responder):
     disks_show(responder, UNREAD)
     run = responder.restore()
-    screen = responder.type("finish", "--yes")
-    assert f"/var/lib/etcd/.{run.id}.old" in screen.out
+    screen = responder.runbook("finish", "--yes")
+    assert f"/var/lib/etcd/.{run.id}.old" in screen.stdout
     assert not any(host.exists(HOST_LOCK_PATH) for host in responder.world.members)
-    responder.type("finish", "--yes", code=2)
+    responder.runbook("finish", "--yes", code=2)
     assert len(finish(responder, run.id)) == 3
     assert list_hosts_with_set_aside_data(responder) == ALL
 
-    advice = json.loads(responder.type("status", run.id, "--output=json").out)["next"][-1]
-    responder.type(*advice.split()[1:], code=2)
+    advice = json.loads(responder.runbook("status", run.id, "--output=json").stdout)["next"][-1]
+    responder.runbook(*advice.split()[1:], code=2)
     assert finish(responder, *advice.split()[2:]) == []
     assert list_files_of_run(responder, run) == []
 
@@ -163,7 +163,9 @@ def test_kept_files_of_a_silent_host_stay_on_record(responder):
     run = responder.restore()
     finish(responder)
     responder.silent = {"m3"}
-    (result,) = responder.results(responder.type("finish", run.id, "--discard-kept", "--yes", "--output=json", code=4))
+    (result,) = responder.results(
+        responder.runbook("finish", run.id, "--discard-kept", "--yes", "--output=json", code=4)
+    )
     assert [entry["host"] for entry in finish(responder, *result["next"][-1].split()[2:])] == ["m3"]
     responder.silent = set()
     finish(responder, run.id, "--discard-kept")
@@ -194,7 +196,7 @@ def test_a_node_that_was_left_half_way_keeps_its_manifests_and_its_data(cluster,
     disks_show(responder, counted(20))
     cluster.interrupt(step, "run", str(responder.plan_path), "--yes")
     responder.silent = {"m3"}
-    responder.type("resume", "--without", "m3", "--yes")
+    responder.runbook("resume", "--without", "m3", "--yes")
     finish(responder, "--accept")
     responder.silent = set()
     run_id = cluster.history.run_id
@@ -211,7 +213,7 @@ def test_discarding_the_kept_files_spares_those_of_a_node_that_has_only_now_retu
     disks_show(responder, UNREAD)
     cluster.interrupt("SwapData", "run", str(responder.plan_path), "--yes")
     responder.silent = {"m3"}
-    responder.type("resume", "--without", "m3")
+    responder.runbook("resume", "--without", "m3")
     finish(responder, "--accept")
     responder.silent = set()
     kept = finish(responder, cluster.history.run_id, "--discard-kept")
@@ -230,7 +232,7 @@ def test_a_member_that_returns_is_counted(responder, with_m3, created, keeping_h
     responder.silent = {"m3"}
     responder.restore("--without", "m3")
     responder.silent = set()
-    responder.type("resume", "--output=json")
+    responder.runbook("resume", "--output=json")
     assert lost(responder)["created"] == created
     finish(responder)
     assert list_hosts_with_set_aside_data(responder) == keeping_hosts
@@ -239,12 +241,12 @@ def test_a_member_that_returns_is_counted(responder, with_m3, created, keeping_h
 def test_each_rollback_counts_what_it_has_discarded(responder):
     disks_show(responder, counted(30), counted(200), counted(7))
     responder.restore()
-    responder.type("rollback", "--discard-writes", "--output=json")
+    responder.runbook("rollback", "--discard-writes", "--output=json")
     assert lost(responder)["created"] == 200
     for words in (["status"], ["report"], ["report", "--output=html"], ["finish"]):
-        typed = responder.type(*words, code=None)
-        assert "200 objects" in " ".join((typed.out + typed.err).split())
-    responder.type("rollback", "--to-restored", "--discard-writes")
+        typed = responder.runbook(*words, code=None)
+        assert "200 objects" in " ".join((typed.stdout + typed.stderr).split())
+    responder.runbook("rollback", "--to-restored", "--discard-writes")
     assert (lost(responder)["created"], lost(responder)["discarded"]["created"]) == (30, 7)
     assert finish(responder) == []
 
@@ -262,8 +264,8 @@ def test_after_a_rollback_only_what_the_cluster_may_lack_is_kept(cluster, counts
     disks_show(responder, *counts)
     run = responder.restore("--pause-at", "before-outage", code=4)
     cluster.write()
-    responder.type("resume")
-    responder.type("rollback", "--discard-writes")
+    responder.runbook("resume")
+    responder.runbook("rollback", "--discard-writes")
     assert {entry["path"].rpartition(run.id)[2] for entry in finish(responder)} == kept_endings
 
 
@@ -272,9 +274,9 @@ def test_a_return_to_the_restored_data_gives_up_the_writes_of_the_pause_again(cl
     disks_show(responder, written_since_consent(50), counted(5), counted(0))
     run = responder.restore("--pause-at", "before-outage", code=4)
     cluster.write()
-    responder.type("resume")
-    responder.type("rollback", "--discard-writes")
-    responder.type("rollback", "--to-restored", "--discard-writes")
+    responder.runbook("resume")
+    responder.runbook("rollback", "--discard-writes")
+    responder.runbook("rollback", "--to-restored", "--discard-writes")
     assert {entry["path"] for entry in finish(responder)} == {f"/var/lib/etcd/.{run.id}.old"}
 
 
@@ -297,7 +299,7 @@ def test_the_list_of_lost_objects_is_offered_only_on_the_machine_that_has_it(res
     if is_here:
         listing.touch()
     disks_show(responder, counted(30) | {"list": str(listing)})
-    result = responder.type("run", str(responder.plan_path), "--yes").out
+    result = responder.runbook("run", str(responder.plan_path), "--yes").stdout
     assert ("cat " in result) == is_here
     assert ("on the machine that counted them" in " ".join(result.split())) != is_here
-    assert ("cat " in responder.type("finish", "--yes").err) == is_here
+    assert ("cat " in responder.runbook("finish", "--yes").stderr) == is_here

@@ -13,8 +13,8 @@ from runbook.engine.executor import Executor
 from runbook.model.reason import LAST_COPY
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.snapshots import approved_data
+from tests.support.driver.fake import FakeDriver
 from tests.support.errors import next_steps
-from tests.support.fake.responder import FakeResponder
 from tests.support.fake.takeover import reachable_by_address
 from tests.support.staging import interrupt_staging, staged_on
 from tests.support.waiting_cluster import WaitingCluster
@@ -28,7 +28,7 @@ each_loss = pytest.mark.parametrize("lose", LOSSES.values(), ids=LOSSES)
 
 @pytest.fixture
 def responder(tmp_path, monkeypatch):
-    return FakeResponder(tmp_path, monkeypatch)
+    return FakeDriver(tmp_path, monkeypatch)
 
 
 @pytest.fixture
@@ -42,7 +42,7 @@ def pause(responder):
 
 def assert_halts_and_names_a_copy(responder, *command):
     copies = staged_on(responder)
-    (result,) = responder.results(responder.type(*command, "--output=json", code=4))
+    (result,) = responder.results(responder.runbook(*command, "--output=json", code=4))
     assert result["reference"] == "last-copy"
     assert staged_on(responder) == copies
     host, path = next(iter(copies.items()))
@@ -55,7 +55,7 @@ def assert_halts_and_names_a_copy(responder, *command):
 def test_a_resume_goes_on_with_what_all_hosts_have(responder, cluster, wait, lose):
     wait(responder)
     lose(cluster.source)
-    responder.type("resume")
+    responder.runbook("resume")
     assert cluster.history.status == "complete"
     assert [finding.severity for finding in cluster.history.findings if finding.data.get("source_lost")] == ["warns"]
 
@@ -65,7 +65,7 @@ def test_a_host_that_still_needs_a_changed_source_halts_the_run(responder, clust
     cluster.source.write_text("another")
     assert_halts_and_names_a_copy(responder, "resume")
     cluster.source.write_text("s")
-    responder.type("resume")
+    responder.runbook("resume")
     assert cluster.history.status == "complete"
 
 
@@ -76,7 +76,7 @@ def test_a_failing_check_keeps_the_copy(responder, cluster, lose):
     cluster.revision = 10**7
     assert_halts_and_names_a_copy(responder, "resume")
     assert_halts_and_names_a_copy(responder, "resume")
-    responder.type("rollback")
+    responder.runbook("rollback")
     assert len(staged_on(responder)) == 1
 
 
@@ -100,7 +100,7 @@ def test_an_interrupted_undo_does_not_go_on_once_the_source_has_changed(responde
         responder.restore(code=130)
     cluster.source.write_text("another")
     assert_halts_and_names_a_copy(responder, "resume")
-    responder.type("rollback")
+    responder.runbook("rollback")
     assert len(staged_on(responder)) == 1
 
 
@@ -114,8 +114,8 @@ def test_a_run_is_not_undone_for_a_second_question_that_may_be_declined(responde
 
     cluster.while_preparing(come_back)
     cluster.give_a_terminal()
-    responder.type("run", str(responder.plan_path), code=4)
-    responder.type("resume", code=2)
+    responder.runbook("run", str(responder.plan_path), code=4)
+    responder.runbook("resume", code=2)
     assert (cluster.history.reason, len(staged_on(responder))) == (LAST_COPY, 3)
 
 
@@ -144,29 +144,29 @@ def test_a_rollback_keeps_one_copy_and_names_it(responder, cluster, wait, lose):
     wait(responder)
     lose(cluster.source)
     run_id = cluster.history.run_id
-    result = responder.type("rollback")
+    result = responder.runbook("rollback")
     ((host, path),) = staged_on(responder).items()
-    assert path in result.out
-    assert any(step.startswith(f"runbook finish {run_id}") for step in next_steps(result.out))
+    assert path in result.stdout
+    assert any(step.startswith(f"runbook finish {run_id}") for step in next_steps(result.stdout))
     assert not any(machine.exists(HOST_LOCK_PATH) for machine in responder.world.hosts.values())
-    kept = json.loads(responder.type("status", run_id, "--output=json").out)["kept_snapshot"]
+    kept = json.loads(responder.runbook("status", run_id, "--output=json").stdout)["kept_snapshot"]
     assert (kept["host"], kept["path"]) == (host, path)
 
-    assert path in responder.type(*kept["remove"].split()[1:], "--yes").err
+    assert path in responder.runbook(*kept["remove"].split()[1:], "--yes").stderr
     assert not any(machine.exists(path.rpartition("/")[0]) for machine in responder.world.hosts.values())
 
 
 @each_wait
 def test_a_rollback_keeps_no_copy_of_what_the_source_has(responder, cluster, wait):
     wait(responder)
-    (result,) = responder.results(responder.type("rollback", "--output=json"))
+    (result,) = responder.results(responder.runbook("rollback", "--output=json"))
     assert (staged_on(responder), result["kept_snapshot"]) == ({}, None)
 
 
 def test_the_copy_stays_on_a_host_that_has_it(responder, cluster):
     interrupt_staging(responder, lacking="m1")
     cluster.source.unlink()
-    responder.type("rollback")
+    responder.runbook("rollback")
     assert list(staged_on(responder)) == ["m2"]
 
 
@@ -175,7 +175,7 @@ def test_a_rollback_does_not_wait_for_a_slow_source(responder, cluster):
     released = threading.Event()
     responder.patch.setattr(approved_data, "source_sha256", lambda *_: released.wait(60))
     set_waits(responder.patch, source_proof=0.1)
-    responder.type("rollback")
+    responder.runbook("rollback")
     released.set()
     assert len(staged_on(responder)) == 1
 
@@ -184,9 +184,9 @@ def test_an_interrupted_rollback_keeps_the_copy_although_the_source_is_back(resp
     pause(responder)
     cluster.source.unlink()
     with mock.patch.object(Executor, "undo", side_effect=KeyboardInterrupt):
-        responder.type("rollback", code=130)
+        responder.runbook("rollback", code=130)
     cluster.source.write_text("s")
-    responder.type("resume")
+    responder.runbook("resume")
     assert list(staged_on(responder)) == [cluster.history.kept_snapshot.host]
 
 
@@ -195,11 +195,11 @@ def test_a_run_that_keeps_a_copy_gives_way_to_the_next(responder, cluster, wait)
     reachable_by_address(responder.world)
     wait(responder)
     cluster.source.unlink()
-    responder.type("rollback")
+    responder.runbook("rollback")
     ((host, path),) = staged_on(responder).items()
     cluster.source.write_text("s")
     responder.restore()
-    responder.type("finish", "--yes")
+    responder.runbook("finish", "--yes")
     assert cluster.history.closed
     assert responder.world.hosts[host].exists(path)
 
@@ -208,11 +208,11 @@ def test_a_run_that_only_keeps_a_snapshot_copy_must_be_named_by_its_id(responder
     reachable_by_address(responder.world)
     pause(responder)
     cluster.source.unlink()
-    responder.type("rollback")
+    responder.runbook("rollback")
     plan = str(responder.plan_path)
-    assert responder.type("finish", "--yes", code=2).next[0].startswith(f"runbook finish {cluster.history.run_id}")
+    assert responder.runbook("finish", "--yes", code=2).next[0].startswith(f"runbook finish {cluster.history.run_id}")
     for command in (("finish", plan, "--yes"), ("status", plan), ("resume", plan), ("rollback", plan)):
-        assert "no-run-known" in responder.type(*command, code=2).err
+        assert "no-run-known" in responder.runbook(*command, code=2).stderr
     assert len(staged_on(responder)) == 1
     responder.patch.setenv("RUNBOOK_STATE_DIR", str(responder.home / "colleague"))
-    assert "no-run-known" in responder.type("status", plan, code=2).err
+    assert "no-run-known" in responder.runbook("status", plan, code=2).stderr

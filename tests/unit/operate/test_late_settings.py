@@ -3,14 +3,14 @@
 import pytest
 
 from runbook.operate import session
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
 def responder(tmp_path, monkeypatch):
-    responder = FakeResponder(tmp_path, monkeypatch)
+    responder = FakeDriver(tmp_path, monkeypatch)
     responder.restore()
     return responder
 
@@ -31,16 +31,16 @@ def test_rollback_and_finish_use_the_corrected_address(responder, monkeypatch):
 
     monkeypatch.setattr(session, "host_connector", recording)
     copy = copy_with(responder, "host: 10.0.1.10", "host: 10.0.1.20")
-    responder.type("resume", "--plan", copy)
-    responder.type("rollback", "--discard-writes")
-    responder.type("resume", "--plan", copy, code=2)
-    responder.type("resume", "--plan", copy_with(responder, "host: 10.0.1.10", "host: 10.0.1.30"), code=2)
-    responder.type("finish", "--yes")
+    responder.runbook("resume", "--plan", copy)
+    responder.runbook("rollback", "--discard-writes")
+    responder.runbook("resume", "--plan", copy, code=2)
+    responder.runbook("resume", "--plan", copy_with(responder, "host: 10.0.1.10", "host: 10.0.1.30"), code=2)
+    responder.runbook("finish", "--yes")
     assert addresses == ["10.0.1.20", "10.0.1.30"]
 
 
 def test_a_complete_run_only_warns_of_a_file_that_it_cannot_use(responder):
     copy = copy_with(responder, "10.0.1.10", "10.0.1.20")
-    assert "cannot change" in responder.type("resume", "--plan", copy).err
-    assert "is not used" in responder.type("resume", "--plan", copy_with(responder, "spec:", "spec: [")).err
-    assert "is not used" in responder.type("resume", "--plan", "missing.yaml").err
+    assert "cannot change" in responder.runbook("resume", "--plan", copy).stderr
+    assert "is not used" in responder.runbook("resume", "--plan", copy_with(responder, "spec:", "spec: [")).stderr
+    assert "is not used" in responder.runbook("resume", "--plan", "missing.yaml").stderr

@@ -25,8 +25,8 @@ from runbook.runs.directory import Run, all_runs
 from runbook.runs.journal import Journal
 from runbook.view.notify import notifier
 from runbook.view.notify.events import EventDetector
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import EngineKilled, FaultInjector
-from tests.support.fake.responder import FakeResponder
 from tests.support.fake.world import FakeHost
 from tests.support.patience import scale_seconds
 from tests.support.waiting_cluster import WaitingCluster
@@ -38,9 +38,9 @@ ENTRY = "  notify: [{urlFrom: {env: HOOK}}]\n"
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
     set_waits(monkeypatch, post_pause=0.0)
-    responder = FakeResponder(tmp_path, monkeypatch)
+    responder = FakeDriver(tmp_path, monkeypatch)
     responder.plan_path.write_text(responder.plan_path.read_text() + ENTRY)
     return responder
 
@@ -59,7 +59,7 @@ def undelivered(run: Run) -> list[dict[str, Any]]:
     return [{key: line[key] for key in keys} for line in run.read_lines() if line["event"] == "undelivered"]
 
 
-def no_trace(responder: FakeResponder, *texts: str) -> None:
+def no_trace(responder: FakeDriver, *texts: str) -> None:
     """Neither the run's files nor the hosts have a webhook's URL."""
     files = [path for path in responder.home.rglob("*") if path.is_file() and path.suffix not in (".crt", ".server")]
     assert any(path.name == "journal.jsonl" for path in files)
@@ -70,20 +70,18 @@ def no_trace(responder: FakeResponder, *texts: str) -> None:
 
 
 def test_a_restore_and_its_rollback_each_post_the_outage_and_the_result(
-    responder: FakeResponder, hook: WebhookServer
+    responder: FakeDriver, hook: WebhookServer
 ) -> None:
     run = responder.restore()
     assert hook.events == ["outage", "complete"]
-    responder.type("rollback", run.id, "--discard-writes")
+    responder.runbook("rollback", run.id, "--discard-writes")
     assert hook.events == ["outage", "complete", "outage", "rolled-back"]
     assert {(post["run"], post["plan"]) for post in hook.posts} == {(run.id, "fake")}
     assert undelivered(run) == []
     no_trace(responder)
 
 
-def test_a_run_that_is_killed_and_resumed_tells_of_its_outage_once(
-    responder: FakeResponder, hook: WebhookServer
-) -> None:
+def test_a_run_that_is_killed_and_resumed_tells_of_its_outage_once(responder: FakeDriver, hook: WebhookServer) -> None:
     class InTheOutage(FaultInjector):
         def pass_moment(self, host: FakeHost | None = None) -> bool:
             if host and all_runs() and replay(all_runs()[0].read_lines()).in_outage:
@@ -95,14 +93,12 @@ def test_a_run_that_is_killed_and_resumed_tells_of_its_outage_once(
         responder.restore()
     assert hook.events == ["outage"]
     responder.injector = FaultInjector()
-    responder.type("resume")
+    responder.runbook("resume")
     assert hook.events == ["outage", "complete"]
 
 
 @pytest.mark.parametrize("answers", [0, 1])
-def test_a_question_for_a_closed_terminal_is_a_halt(
-    responder: FakeResponder, hook: WebhookServer, answers: int
-) -> None:
+def test_a_question_for_a_closed_terminal_is_a_halt(responder: FakeDriver, hook: WebhookServer, answers: int) -> None:
     cluster = WaitingCluster(responder)
     cluster.interrupt("StopApiServers", "run", str(responder.plan_path), "--yes")
     cluster.write()
@@ -118,12 +114,12 @@ def test_a_question_for_a_closed_terminal_is_a_halt(
     responder.patch.setattr("runbook.cli.resume.build_confirmer", build_confirmer)
     responder.patch.setattr("runbook.cli.confirm.sys", Mock())
     responder.patch.setattr(process, "read_answer", answer)
-    responder.type("resume", code=4)
+    responder.runbook("resume", code=4)
     assert hook.events == ["halted"]
     assert all("kube-apiserver" in host.containers for host in responder.world.hosts.values())
 
 
-def test_a_halted_run_in_the_format_for_slack(responder: FakeResponder, hook: WebhookServer) -> None:
+def test_a_halted_run_in_the_format_for_slack(responder: FakeDriver, hook: WebhookServer) -> None:
     responder.restore()
     hook.posts.clear()
     text = responder.plan_path.read_text().replace(
@@ -137,7 +133,7 @@ def test_a_halted_run_in_the_format_for_slack(responder: FakeResponder, hook: We
 
 
 def test_headers_and_routing_key_reach_only_the_pager(
-    responder: FakeResponder, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch
+    responder: FakeDriver, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HEADERS", "X-Key: very-secret-1")
     monkeypatch.setenv("KEY", "very-secret-2")
@@ -151,41 +147,41 @@ def test_headers_and_routing_key_reach_only_the_pager(
     no_trace(responder)
 
 
-def test_a_run_that_a_check_refuses_tells_nobody(responder: FakeResponder, hook: WebhookServer) -> None:
+def test_a_run_that_a_check_refuses_tells_nobody(responder: FakeDriver, hook: WebhookServer) -> None:
     responder.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full", "make room")]
     responder.restore(code=3)
     assert hook.posts == []
 
 
-def test_an_unverified_run_that_is_verified_later(responder: FakeResponder, hook: WebhookServer) -> None:
+def test_an_unverified_run_that_is_verified_later(responder: FakeDriver, hook: WebhookServer) -> None:
     responder.findings["verify"] = [Finding("NodesReady", "m1", Severity.BLOCKS, "m1 is not ready", "wait")]
     responder.restore(code=7)
-    responder.type("resume", code=7)
+    responder.runbook("resume", code=7)
     responder.findings["verify"] = []
-    responder.type("resume")
+    responder.runbook("resume")
     assert hook.events == ["outage", "unverified", "complete"]
 
 
 def test_a_refused_post_is_a_line_in_the_journal(
-    responder: FakeResponder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    responder: FakeDriver, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.crt"))
     with serving(refusing(403), tmp_path / "ca.crt") as refuser:
         monkeypatch.setenv("HOOK", refuser.url)
-        typed = responder.type("run", str(responder.plan_path), "--yes", "--output", "json")
+        typed = responder.runbook("run", str(responder.plan_path), "--yes", "--output", "json")
         assert refuser.events == ["outage", "complete"]
     [run] = all_runs()
     why = {"webhook": "spec.notify[0]", "reason": "webhook-refused", "status": 403, "tries": 1}
     assert undelivered(run) == [{**why, "about": "outage"}, {**why, "about": "complete"}]
-    assert [json.loads(line)["event"] for line in typed.out.splitlines()[1:]].count("undelivered") == 2
-    report = responder.type("report", run.id, "--output", "json").out
+    assert [json.loads(line)["event"] for line in typed.stdout.splitlines()[1:]].count("undelivered") == 2
+    report = responder.runbook("report", run.id, "--output", "json").stdout
     assert len([entry for entry in json.loads(report)["timeline"] if "spec.notify[0]" in entry["text"]]) == 2
-    no_trace(responder, typed.out, typed.err, report)
+    no_trace(responder, typed.stdout, typed.stderr, report)
     assert f":{refuser.server_port}" not in run.journal_path.read_text()
 
 
 def test_a_silent_webhook_delays_only_the_end_and_not_the_other_webhook(
-    responder: FakeResponder, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch
+    responder: FakeDriver, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     set_waits(monkeypatch, last_posts=scale_seconds(2))
     responder.plan_path.write_text(
@@ -205,7 +201,7 @@ def test_a_silent_webhook_delays_only_the_end_and_not_the_other_webhook(
     assert state["seq"] < first["seq"], "written only once the run has ended"
 
 
-def test_the_wait_at_the_end_is_bounded(monkeypatch: pytest.MonkeyPatch, responder: FakeResponder) -> None:
+def test_the_wait_at_the_end_is_bounded(monkeypatch: pytest.MonkeyPatch, responder: FakeDriver) -> None:
     set_waits(monkeypatch, last_posts=0.5, post=3600.0)  # the post would outlast the test
     with silent() as url:
         monkeypatch.setenv("HOOK", url)
@@ -224,7 +220,7 @@ def test_the_wait_at_the_end_is_bounded(monkeypatch: pytest.MonkeyPatch, respond
 
 @pytest.mark.parametrize("broken", ["start", "post", "events"])
 def test_whatever_breaks_in_the_background_the_run_completes(
-    responder: FakeResponder, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch, broken: str
+    responder: FakeDriver, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch, broken: str
 ) -> None:
     def fail(*_: object, **__: object) -> None:
         raise RuntimeError(f"no more threads for {SECRET}")
@@ -246,7 +242,7 @@ def test_whatever_breaks_in_the_background_the_run_completes(
 
 
 def test_a_full_disk_at_the_end_does_not_fail_a_complete_run(
-    responder: FakeResponder, monkeypatch: pytest.MonkeyPatch
+    responder: FakeDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     append = Journal.append
 
@@ -261,7 +257,7 @@ def test_a_full_disk_at_the_end_does_not_fail_a_complete_run(
 
 
 def test_other_webhooks_for_the_rest_of_a_run(
-    responder: FakeResponder, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch
+    responder: FakeDriver, hook: WebhookServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Not even the first webhook's variable is there on the machine that goes on."""
     responder.findings["verify"] = [Finding("NodesReady", "m1", Severity.BLOCKS, "m1 is not ready", "wait")]
@@ -272,7 +268,7 @@ def test_other_webhooks_for_the_rest_of_a_run(
     other = responder.home / "other.yaml"
     other.write_text(responder.plan_path.read_text().replace("HOOK", "OTHER"))
     responder.findings["verify"] = []
-    responder.type("resume", run.id, "--plan", str(other))
+    responder.runbook("resume", run.id, "--plan", str(other))
     assert hook.events == ["outage", "unverified", "complete"]
 
 
@@ -280,7 +276,7 @@ def test_the_times_are_those_of_the_documents() -> None:
     assert (WAITS.post, notifier.MAX_TRIES, WAITS.last_posts) == (5.0, 3, 5.0)
 
 
-def test_ctrl_c_ends_the_wait_and_nothing_else(responder: FakeResponder, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_ends_the_wait_and_nothing_else(responder: FakeDriver, monkeypatch: pytest.MonkeyPatch) -> None:
     """The message with the next commands comes all the same, also after an earlier Ctrl-C."""
 
     class Interrupting(list[float]):
@@ -295,6 +291,6 @@ def test_ctrl_c_ends_the_wait_and_nothing_else(responder: FakeResponder, monkeyp
     with silent() as url:
         monkeypatch.setenv("HOOK", url)
         monkeypatch.setattr(notifier, "time", SimpleNamespace(monotonic=time.monotonic, sleep=pauses))
-        typed = responder.type("run", str(responder.plan_path), "--yes")
+        typed = responder.runbook("run", str(responder.plan_path), "--yes")
     assert pauses == [0.01]
-    assert "runbook finish" in typed.out
+    assert "runbook finish" in typed.stdout

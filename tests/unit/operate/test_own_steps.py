@@ -47,10 +47,10 @@ def test_steps_run_at_their_points_and_are_undone_once_in_reverse_order(team: Te
         "d": ({SNAPSHOT}, EVERYTHING),
     }
     team.ledger.notes.clear()
-    team.type("rollback", "--discard-writes", "--output", "json")
+    team.runbook("rollback", "--discard-writes", "--output", "json")
     assert team.ran == ["undo d", "undo c@m2", "undo b@m1", "undo b@m2", "undo b@m3", "undo a"]
     assert all((note.data, note.services) == ({"old"}, EVERYTHING) for note in team.ledger.notes)
-    report = json.loads(team.type("report", "--output", "json").out)
+    report = json.loads(team.runbook("report", "--output", "json").stdout)
     assert [(entry["name"], entry["outcome"]) for entry in report["own_steps"]] == [(name, "undone") for name in "abcd"]
     assert list(team.status["hosts"]) == ["m1", "m2", "m3"]
 
@@ -58,7 +58,7 @@ def test_steps_run_at_their_points_and_are_undone_once_in_reverse_order(team: Te
 def test_a_return_to_the_restored_data_lists_the_steps_and_runs_none(team: Team) -> None:
     team.write(step("hold-argo"))
     run = team.restore()
-    team.type("rollback", "--discard-writes")
+    team.runbook("rollback", "--discard-writes")
     questions: list[str] = []
 
     rollback.rollback(
@@ -69,7 +69,7 @@ def test_a_return_to_the_restored_data_lists_the_steps_and_runs_none(team: Team)
     )
     assert "hold-argo" in questions[0]
     assert team.data == {SNAPSHOT}
-    team.type("rollback", "--discard-writes")
+    team.runbook("rollback", "--discard-writes")
     assert team.ran == ["hold-argo", "undo hold-argo"]
 
 
@@ -88,13 +88,13 @@ def test_commands_get_their_variables_and_the_directory_of_the_plan(team: Team) 
 def test_no_preview_runs_a_step_and_the_digest_covers_only_the_text(team: Team) -> None:
     def digest(**keys: str) -> str:
         team.write(step("a", **{"run": "note a; ./a.sh", **keys}), step("b", on="m1"), pause("after-verify"))
-        return json.loads(team.type("preview", str(team.plan_path), "--output", "json").out)["digest"]
+        return json.loads(team.runbook("preview", str(team.plan_path), "--output", "json").stdout)["digest"]
 
     first = digest()
     for options in ((), ("--scripts",)):
-        shown = team.type("preview", str(team.plan_path), *options).out
+        shown = team.runbook("preview", str(team.plan_path), *options).stdout
         assert all(text in shown for text in ("note a; ./a.sh", "note undo b", "Ask the {team}.", first))
-    team.type("run", str(team.plan_path), "--dry-run")
+    team.runbook("run", str(team.plan_path), "--dry-run")
     (team.home / "a.sh").write_text("other")
     assert digest() == first
     assert len({first, digest(run="x"), digest(undo="x"), digest(on="m1"), digest(onFailure="warn")}) == 5
@@ -111,7 +111,7 @@ def test_a_failed_step_is_tried_again_and_can_be_corrected(team: Team, at: str, 
     assert len(team.locked) == (3 if code == 4 else 0)
     assert team.ends("resume", code=code) == "own-step-failed"
     team.write(step("a"), step("b", at, on=on, run="note corrected"))
-    team.type("resume", "--plan", str(team.plan_path))
+    team.runbook("resume", "--plan", str(team.plan_path))
     assert [note.words for note in team.ledger.notes] == ["a", "b", "b", "corrected"]
     assert (team.data, team.locked) == ({SNAPSHOT}, [])
 
@@ -120,7 +120,7 @@ def test_a_host_that_has_succeeded_is_not_asked_again(team: Team) -> None:
     team.world.hosts["m1"].put("/var/lib/ready", "")
     team.write(step("a", on="all", run="note a; test -e /var/lib/ready"))
     team.stops()
-    team.type("resume", code=4)
+    team.runbook("resume", code=4)
     assert sorted(team.ran) == ["a@m1", "a@m2", "a@m2", "a@m3", "a@m3"]
 
 
@@ -139,8 +139,8 @@ def test_only_a_command_that_has_not_succeeded_can_change(team: Team) -> None:
         team.write(*steps)
         assert team.ends("resume", "--plan", str(team.plan_path), code=2) == "plan-pinned"
     team.write(step("a", undo="note better"), failing)
-    team.type("resume", "--plan", str(team.plan_path), code=4)
-    team.type("rollback")
+    team.runbook("resume", "--plan", str(team.plan_path), code=4)
+    team.runbook("rollback")
     assert team.ran == ["a", "undo b", "better"]
 
 
@@ -148,9 +148,9 @@ def test_a_step_that_only_warns_lets_the_run_go_on_and_keeps_its_undo(team: Team
     slow = step("a", run="note a; sleep 600", timeout="10ms", onFailure="warn")
     team.write(slow, step("b", on="m1", run="note b; exit 3", onFailure="warn"), pause("before-controllers"))
     assert team.stops() == "paused"
-    team.type("resume")
+    team.runbook("resume")
     assert [warning["reference"] for warning in team.status["open_warnings"]] == ["own-step-failed"] * 2
-    team.type("rollback", "--discard-writes")
+    team.runbook("rollback", "--discard-writes")
     assert team.ran == ["a", "b@m1", "undo b@m1", "undo a"]
 
 
@@ -165,7 +165,7 @@ def test_after_verify_waits_for_a_verification_that_has_passed(team: Team) -> No
     team.write(step("wake-argo", "after-verify"))
     team.findings["verify"] = [Finding("Pods", "m1", Severity.BLOCKS, "a pod fails")]
     assert team.stops(code=7) == "not-verified"
-    assert "wake-argo" in team.type("finish", "--accept", "--yes").err
+    assert "wake-argo" in team.runbook("finish", "--accept", "--yes").stderr
     assert team.ran == []
 
 
@@ -177,7 +177,7 @@ def test_a_skipped_step_keeps_its_undo_only_if_it_began(team: Team) -> None:
     (advice,) = (command for command in team.status["next"] if "--skip-step" in command)
     assert team.ends(*shlex.split(advice)[1:], code=4) == "paused"
     assert [entry["outcome"] for entry in team.status["own_steps"]] == ["skipped", "skipped", "paused"]
-    team.type("rollback")
+    team.runbook("rollback")
     assert team.ran == ["undo it's bad"]
 
 
@@ -188,7 +188,7 @@ def test_each_pause_halts_once_before_the_steps_of_its_point(team: Team) -> None
     for done in (1, 2):
         assert team.ends("resume", "--yes", code=4) == "paused"
         assert (team.ran, len(team.locked)) == (list(POINTS[:done]), 3)
-    team.type("resume")
+    team.runbook("resume")
     assert (team.ran, team.locked, team.status["other_steps"]) == (list(POINTS), [], False)
 
 
@@ -196,19 +196,19 @@ def test_no_host_is_called_unchanged_after_a_command(team: Team) -> None:
     team.write(step("a"), pause("before-outage"))
     team.stops("--pause-at", "before-outage")
     assert APART_FROM_OWN_STEPS not in json.dumps(team.status["hosts"])
-    team.type("resume", code=4)
+    team.runbook("resume", code=4)
     assert json.dumps(team.status["hosts"]).count(APART_FROM_OWN_STEPS) == 3
 
 
 def test_finish_at_the_last_pause_frees_the_locks(team: Team) -> None:
     assert team.stops("--pause-at", "after-verify") == "paused"
-    team.type("finish", "--accept", "--yes")
+    team.runbook("finish", "--accept", "--yes")
     assert team.locked == []
 
 
 def test_a_digest_approves_a_pause_but_no_skipped_step(team: Team) -> None:
     team.write(step("a"))
-    digest = team.type("preview", str(team.plan_path)).out.split()[-1]
+    digest = team.runbook("preview", str(team.plan_path)).stdout.split()[-1]
     approved = ("run", str(team.plan_path), "--approve", digest)
     assert team.ends(*approved, "--skip-step", "a", code=2) == "step-option"
     assert team.ends(*approved, "--pause-at", "before-outage", code=4) == "paused"
@@ -217,7 +217,7 @@ def test_a_digest_approves_a_pause_but_no_skipped_step(team: Team) -> None:
 def test_advice_to_run_again_keeps_the_pause(team: Team) -> None:
     team.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full")]
     for options, code in (((), 2), (("--yes",), 3)):
-        typed = team.type("run", str(team.plan_path), "--pause-at", "before-outage", *options, code=code)
+        typed = team.runbook("run", str(team.plan_path), "--pause-at", "before-outage", *options, code=code)
         again = [command for command in typed.next if command.startswith("runbook run ")]
         assert {command.count("--pause-at before-outage") for command in again} == {1}
 
@@ -244,11 +244,11 @@ def test_an_automatic_rollback_undoes_the_steps_too(team: Team, undo: str, code:
     team.write(step("a", undo=undo), pause("before-outage"), step("b"))
     team.stops()
     team.findings["preflight"] = [Finding("Bump", "m1", Severity.BLOCKS, "the bump has become too small")]
-    typed = team.type("resume", code=code)
+    typed = team.runbook("resume", code=code)
     assert team.ran == (["a", "undo a"] if undo else ["a"])
     assert team.status["refused"] == (undo == "note undo a")
-    assert team.status["refused"] or "no host is changed" not in typed.err
-    assert (undo in typed.err) if code == 7 else not team.by_hand
+    assert team.status["refused"] or "no host is changed" not in typed.stderr
+    assert (undo in typed.stderr) if code == 7 else not team.by_hand
 
 
 def test_a_step_on_an_absent_node_is_work_by_hand_and_never_runs_late(team: Team) -> None:
@@ -256,13 +256,13 @@ def test_a_step_on_an_absent_node_is_work_by_hand_and_never_runs_late(team: Team
     team.silent = team.world.absent = {"m3"}
     team.restore("--without", "m3")
     team.silent = set()
-    team.type("resume")
+    team.runbook("resume")
     assert team.status["absent"] == []
     tasks = [(task["on"], shlex.split(task["command"])[-1]) for task in team.by_hand]
     assert tasks == [("m3", "note everywhere"), ("m3", "note only-there")]
-    team.type("rollback", "--discard-writes")
+    team.runbook("rollback", "--discard-writes")
     assert team.ran == ["everywhere@m1", "everywhere@m2", "undo everywhere@m1", "undo everywhere@m2"]
-    assert "only-there" in team.type("finish", "--yes").err
+    assert "only-there" in team.runbook("finish", "--yes").stderr
 
 
 def test_the_undo_on_a_node_that_is_lost_is_work_by_hand(team: Team) -> None:
@@ -273,7 +273,7 @@ def test_the_undo_on_a_node_that_is_lost_is_work_by_hand(team: Team) -> None:
     assert any("--without m3" in command for command in team.status["next"])
     assert team.ends("rollback", "--without", "m3", code=7) == "undo-by-hand"
     team.silent = set()
-    team.type("rollback")
+    team.runbook("rollback")
     assert team.ran[4:] == ["undo b@m1", "undo b@m2", "undo a"]
     assert [task["on"] for task in team.by_hand] == ["m3"]
 
@@ -287,7 +287,7 @@ def test_after_adopt_a_local_command_needs_approval_and_starts_in_the_current_di
     team.write(step("a"), pause("before-outage"), step("b", on="m1"), {**local, "undo": "true"})
     assert team.ends("resume", "--plan", str(team.plan_path), code=4) == "local-not-approved"
     assert list(team.home.rglob("here")) == []
-    team.type(*shlex.split(team.status["next"][0])[1:])
+    team.runbook(*shlex.split(team.status["next"][0])[1:])
     assert list(team.home.rglob("here")) == [team.home / "elsewhere" / "here"]
     assert team.ran == ["a", "b@m1"]
 
@@ -301,7 +301,7 @@ def test_after_adopt_a_local_undo_needs_approval(team: Team, approved: bool) -> 
     with_undos, without_undos = (command for command in team.status["next"] if command.startswith("runbook rollback"))
     assert digest in with_undos
     advice = with_undos if approved else without_undos
-    team.type(*shlex.split(advice)[1:], "--output", "json", code=0 if approved else 7)
+    team.runbook(*shlex.split(advice)[1:], "--output", "json", code=0 if approved else 7)
     assert team.ran[2:] == ["undo b@m1", "undo a"][: 1 + approved]
     assert [shlex.split(task["command"])[-1] for task in team.by_hand] == ([] if approved else ["note undo a"])
 
@@ -312,7 +312,7 @@ def test_an_adopted_complete_run_is_verified_again_without_its_steps(team: Team)
     )
     team.restore()
     team.adopt()
-    team.type("resume")
+    team.runbook("resume")
     assert team.ran == ["a", "b@m1"]
 
 
@@ -320,7 +320,7 @@ def test_an_adopted_complete_run_is_not_called_unverified(team: Team) -> None:
     team.write(step("a", "before-controllers"))
     team.restore()
     team.adopt()
-    refusal = " ".join(team.type("rollback", code=2).err.split())
+    refusal = " ".join(team.runbook("rollback", code=2).stderr.split())
     assert "verified earlier" in refusal
     assert "not verified" not in refusal
 
@@ -328,20 +328,26 @@ def test_an_adopted_complete_run_is_not_called_unverified(team: Team) -> None:
 def test_a_secret_in_a_command_of_the_plan_is_masked_in_the_advice(team: Team) -> None:
     team.write(step("a", undo="false --password=hunter2hunter2"), pause("before-outage"))
     run = team.restore(code=4)
-    printed = team.type("rollback", code=7)
+    printed = team.runbook("rollback", code=7)
     (task,) = team.by_hand
     assert "--password=•••" in task["command"]
-    for text in (printed.out, printed.err, team.type("report").out, run.journal_path.read_text()):
+    for text in (printed.stdout, printed.stderr, team.runbook("report").stdout, run.journal_path.read_text()):
         assert "hunter2" not in text
 
 
 def test_output_is_masked_and_bounded_and_stays_text(team: Team) -> None:
     (team.home / "noise").write_text("x" * 300_000 + "\npassword=hunter2hunter2\n<img src=x>\x1b[2J\n")
     team.write(step("<img src=y>", run="cat noise; false"))
-    printed = team.type("run", str(team.plan_path), "--yes", code=4).err
+    printed = team.runbook("run", str(team.plan_path), "--yes", code=4).stderr
     (run,) = all_runs()
-    page = team.type("report", "--output", "html").out
-    for text in (printed, page, team.type("report").out, team.type("status").out, run.journal_path.read_text()):
+    page = team.runbook("report", "--output", "html").stdout
+    for text in (
+        printed,
+        page,
+        team.runbook("report").stdout,
+        team.runbook("status").stdout,
+        run.journal_path.read_text(),
+    ):
         assert "src=x" in text
         assert not any(part in text for part in ("hunter2", "\x1b", "x" * 2001))
     assert "<img" not in page

@@ -36,9 +36,9 @@ def test_a_step_on_any_node_is_undone_where_it_ran_although_the_first_node_is_ba
     old_data = team.ledger.variables["m2"]["RUNBOOK_OLD_DATA"]
     assert team.world.hosts["m2"].is_dir(f"{old_data}/member")
     team.silent = set()
-    team.type("resume")
+    team.runbook("resume")
     assert team.by_hand == []
-    team.type("rollback", run.id, "--discard-writes")
+    team.runbook("rollback", run.id, "--discard-writes")
     assert team.ran == ["a@m2", "undo a@m2"]
 
 
@@ -48,7 +48,7 @@ def test_a_step_on_any_node_moves_from_an_absent_node_only_if_it_has_not_succeed
     team.stops()
     team.silent = team.world.absent = {"m1"}
     assert team.ends("resume", "--without", "m1", code=4) == "paused"
-    team.type("rollback")
+    team.runbook("rollback")
     assert team.ran == ["a@m1", "b@m1", "b@m2", "undo b@m2", "undo a@m2"]
 
 
@@ -66,7 +66,7 @@ def test_a_step_on_any_node_halts_if_the_absent_node_may_have_run_it(team: Team)
 def test_a_running_command_is_ended(team: Team, words: tuple[str, ...], code: int) -> None:
     team.write(step("a", on="m1", run="note a;" + "note more;" * 50 + "note end"), pause("before-outage"))
     lose_host_in_first_command(team)
-    team.type(*words, code=code)
+    team.runbook(*words, code=code)
     assert "end@m1" not in team.ran
 
 
@@ -74,7 +74,7 @@ def test_workers_get_no_kubeconfig_and_keep_no_file(team: Team) -> None:
     team.write_with_workers(step("a", on="workers"), pause("before-outage"))
     run = team.restore(code=4)
     assert team.ledger.variables["w2"] == {"RUNBOOK_RUN": run.id, "RUNBOOK_NODE": "w2"}
-    team.type("rollback")
+    team.runbook("rollback")
     assert team.ran == ["a@w1", "a@w2", "undo a@w1", "undo a@w2"]
     assert not team.world.hosts["w1"].exists(f"/var/lib/etcd-runbook/{run.id}")
 
@@ -86,7 +86,7 @@ def test_a_lost_worker_can_be_left_out(team: Team) -> None:
     (advice,) = (command for command in team.status["next"] if "resume" in command and "--without w1" in command)
     assert team.ends(*shlex.split(advice)[1:], code=4) == "paused"
     assert [task["on"] for task in team.by_hand] == ["w1"]
-    team.type("rollback")
+    team.runbook("rollback")
     assert team.ran == ["a@w2", "undo a@w2"]
 
 
@@ -96,12 +96,12 @@ def test_the_advised_rollback_repeats_only_the_failed_undos(team: Team, at: str)
     on_hosts = step("b", on="all", undo="note undo b; test -e /var/lib/ready")
     team.write(step("a", undo="note undo a; test -e ready"), on_hosts, step("c"), pause(at))
     team.stops()
-    assert "steps/1-a.local.undo." in team.type("rollback", "--discard-writes", code=7).err
+    assert "steps/1-a.local.undo." in team.runbook("rollback", "--discard-writes", code=7).stderr
     (team.home / "ready").touch()
     for host in team.world.members:
         host.put("/var/lib/ready", "")
     team.ledger.notes.clear()
-    team.type(*shlex.split(team.status["next"][0])[1:])
+    team.runbook(*shlex.split(team.status["next"][0])[1:])
     assert team.ran == ["undo b@m2", "undo b@m3", "undo a"]
     assert (team.by_hand, team.data, team.locked) == ([], {"old"}, [])
 
@@ -109,7 +109,7 @@ def test_the_advised_rollback_repeats_only_the_failed_undos(team: Team, at: str)
 def test_the_error_and_the_report_name_the_file_with_the_output(team: Team) -> None:
     (team.home / "output").write_text("the cause\npassword=hunter2hunter2\n1\n2\n3\n")
     team.write(step("../hold it", run="cat output; false"))
-    error = team.type("run", str(team.plan_path), "--yes", code=4).err
+    error = team.runbook("run", str(team.plan_path), "--yes", code=4).stderr
     (run,) = all_runs()
     (file,) = (run.path / "steps").iterdir()
     assert file.read_text().startswith("the cause\n")
@@ -117,20 +117,20 @@ def test_the_error_and_the_report_name_the_file_with_the_output(team: Team) -> N
     assert file.stat().st_mode & 0o077 == 0
     assert str(file) in error
     for options in ((), ("--output", "json"), ("--output", "html")):
-        assert file.name in team.type("report", *options).out
+        assert file.name in team.runbook("report", *options).stdout
 
 
 def test_a_failed_undo_holds_up_neither_a_new_run_nor_finish(team: Team) -> None:
     team.write(step("a", on="m1", undo="note undo a; exit 1"), pause("before-outage"))
     run = team.restore(code=4)
-    team.type("rollback", code=7)
-    team.type("rollback", code=7)
+    team.runbook("rollback", code=7)
+    team.runbook("rollback", code=7)
     team.write(pause("before-outage"))
     assert team.stops() == "paused"
     (new_run,) = (other for other in all_runs() if other.id != run.id)
-    team.type("rollback", new_run.id)
-    team.type("finish", run.id, "--yes")
-    team.type("rollback", run.id)
+    team.runbook("rollback", new_run.id)
+    team.runbook("finish", run.id, "--yes")
+    team.runbook("rollback", run.id)
     assert team.ran == ["a@m1", "undo a@m1", "undo a@m1"]
 
 
@@ -147,5 +147,5 @@ def test_a_command_waits_until_new_api_servers_know_its_rights(team: Team, place
 
     programs["kubectl"] = watched
     team.write(step("a", "before-outage", on=place), step("b", "before-controllers", on=place))
-    team.type("rollback", team.restore().id, "--discard-writes")
+    team.runbook("rollback", team.restore().id, "--discard-writes")
     assert ran_at_each_wait == [1, 2, 3], "before b and both undos, but not on the old cluster, which may be dead"

@@ -19,8 +19,8 @@ from runbook.model.step import Result
 from runbook.operate.consent import revival
 from runbook.procedures.replay import replay, replay_run
 from runbook.view.report.aftercare import list_verified
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.machine import MANIFEST
-from tests.support.fake.responder import FakeResponder
 from tests.support.patching import everywhere
 from tests.support.waiting_cluster import WaitingCluster
 
@@ -31,7 +31,7 @@ ALL = ("m1", "m2", "m3")
 
 @pytest.fixture
 def cluster(tmp_path, monkeypatch):
-    return WaitingCluster(FakeResponder(tmp_path, monkeypatch))
+    return WaitingCluster(FakeDriver(tmp_path, monkeypatch))
 
 
 def halt_before(cluster, step):
@@ -63,9 +63,9 @@ def test_over_the_old_data_resume_needs_consent(cluster, step, meddle):
     halt_before(cluster, step)
     meddle(responder.world)
     for _ in range(2):
-        (result,) = responder.results(responder.type("resume", "--output=json", code=4))
+        (result,) = responder.results(responder.runbook("resume", "--output=json", code=4))
         assert (result["reference"], kinds_of_data(responder.world)) == ("more-at-stake", {"old"})
-    responder.type(*result["next"][1].split()[1:])
+    responder.runbook(*result["next"][1].split()[1:])
     assert (kinds_of_data(responder.world), responder.world.violations) == ({"the plan's snapshot"}, [])
 
 
@@ -76,7 +76,7 @@ def test_a_person_is_asked_once(cluster, agrees, code):
     cluster.agrees = agrees
     cluster.meanwhile = cluster.write
     cluster.give_a_terminal()
-    cluster.responder.type("resume", code=code)
+    cluster.responder.runbook("resume", code=code)
     (question,) = cluster.prompts
     assert question.startswith("More is at stake")
 
@@ -85,7 +85,7 @@ def test_the_bump_is_checked_again(cluster):
     halt_before(cluster, "SwapData")
     put_back(cluster.responder.world)
     cluster.revision = 10**7
-    cluster.responder.type("resume", "--yes", code=3)
+    cluster.responder.runbook("resume", "--yes", code=3)
     assert kinds_of_data(cluster.responder.world) == {"old"}
 
 
@@ -93,7 +93,7 @@ def test_the_guards_about_outside_hosts_are_repeated(cluster):
     halt_before(cluster, "SwapData")
     put_back(cluster.responder.world)
     cluster.failing_check = "Peers"
-    cluster.responder.type("resume", "--yes", code=3)
+    cluster.responder.runbook("resume", "--yes", code=3)
     assert kinds_of_data(cluster.responder.world) == {"old"}
 
 
@@ -103,9 +103,9 @@ def test_a_repeated_stop_that_has_sent_nothing_leaves_the_first_proof_in_force(c
     halt_before(cluster, "SwapData")
     put_back(responder.world, only=only)
     with mock.patch.object(Executor, "act", side_effect=KeyboardInterrupt):
-        responder.type("resume", *options, code=130)
+        responder.runbook("resume", *options, code=130)
     put_back(responder.world)
-    responder.type("resume", code=4)
+    responder.runbook("resume", code=4)
     assert kinds_of_data(responder.world) == {"old"}
 
 
@@ -126,13 +126,13 @@ def test_a_dead_cluster_that_recovers_during_an_unfinished_stop_needs_consent(cl
     responder = cluster.responder
     cluster.serves = False
     with stop_only(["m1", "m2"]):
-        responder.type("run", str(responder.plan_path), "--yes", code=130)
+        responder.runbook("run", str(responder.plan_path), "--yes", code=130)
     cluster.serves = True
-    (result,) = responder.results(responder.type("resume", "--output=json", code=4))
+    (result,) = responder.results(responder.runbook("resume", "--output=json", code=4))
     assert result["reference"] == "more-at-stake"
     assert "kube-apiserver" in responder.world.hosts["m3"].containers
     assert "last seen ready on m3 only" in str(result)
-    responder.type(*result["next"][1].split()[1:])
+    responder.runbook(*result["next"][1].split()[1:])
     assert (kinds_of_data(responder.world), responder.world.violations) == ({"the plan's snapshot"}, [])
 
 
@@ -141,15 +141,15 @@ def test_a_dead_cluster_that_served_and_died_again_during_an_unfinished_stop_nee
     responder = cluster.responder
     cluster.serves = False
     with stop_only(["m1", "m2"]):
-        responder.type("run", str(responder.plan_path), "--yes", code=130)
+        responder.runbook("run", str(responder.plan_path), "--yes", code=130)
     if has_served:
         write(responder.world)
     with mock.patch.object(revival, "find_ready_despite_unfinished_stop", return_value=[]):
         for _ in range(2):
-            (result,) = responder.results(responder.type("resume", "--output=json", code=code))
+            (result,) = responder.results(responder.runbook("resume", "--output=json", code=code))
         if has_served:
             assert (result["reference"], kinds_of_data(responder.world)) == ("more-at-stake", {"old"})
-            responder.type(*result["next"][1].split()[1:])
+            responder.runbook(*result["next"][1].split()[1:])
     assert (kinds_of_data(responder.world), responder.world.violations) == ({"the plan's snapshot"}, [])
 
 
@@ -158,11 +158,11 @@ def test_after_an_unfinished_stop_a_person_is_asked_about_new_writes_only_if_the
     cluster, stopped, questions
 ):
     with stop_only(stopped):
-        cluster.responder.type("run", str(cluster.responder.plan_path), "--yes", code=130)
+        cluster.responder.runbook("run", str(cluster.responder.plan_path), "--yes", code=130)
     cluster.write()
     cluster.agrees = 1
     cluster.give_a_terminal()
-    cluster.responder.type("resume")
+    cluster.responder.runbook("resume")
     assert len(cluster.prompts) == questions
 
 
@@ -174,34 +174,34 @@ def test_a_person_is_asked_about_writes_through_a_host_that_was_never_stopped_an
     cluster, has_written, questions
 ):
     with stop_only(["m1", "m2"]):
-        cluster.responder.type("run", str(cluster.responder.plan_path), "--yes", code=130)
+        cluster.responder.runbook("run", str(cluster.responder.plan_path), "--yes", code=130)
     if has_written:
         cluster.write()
     cluster.responder.silent = {"m3"}
     cluster.agrees = 1
     cluster.give_a_terminal()
-    cluster.responder.type("resume", "--without", "m3")
+    cluster.responder.runbook("resume", "--without", "m3")
     assert len(cluster.prompts) == questions
 
 
 def test_a_declined_resume_without_the_lost_host_asks_again(cluster):
     with stop_only(["m1", "m2"]):
-        cluster.responder.type("run", str(cluster.responder.plan_path), "--yes", code=130)
+        cluster.responder.runbook("run", str(cluster.responder.plan_path), "--yes", code=130)
     cluster.write()
     cluster.responder.silent = {"m3"}
     cluster.give_a_terminal()
-    cluster.responder.type("resume", "--without", "m3", code=2)
-    cluster.responder.type("resume", code=2)
+    cluster.responder.runbook("resume", "--without", "m3", code=2)
+    cluster.responder.runbook("resume", code=2)
     assert kinds_of_data(cluster.responder.world) == {"old"}
 
 
 def test_a_late_rollback_asks_about_writes_during_its_own_unfinished_stop(cluster):
     cluster.responder.restore()
     with stop_only(["m1", "m2"]):
-        cluster.responder.type("rollback", "--discard-writes", code=130)
+        cluster.responder.runbook("rollback", "--discard-writes", code=130)
     cluster.write()
     cluster.give_a_terminal()
-    cluster.responder.type("resume", code=2)
+    cluster.responder.runbook("resume", code=2)
     assert kinds_of_data(cluster.responder.world) == {"the plan's snapshot"}
 
 
@@ -214,7 +214,7 @@ def test_a_second_cluster_leads_to_triage_first(cluster):
         "runbook.operate.consent.checking.inspect",
         lambda checks, *more, **options: findings if checks.name == "verify" else inspect(checks, *more, **options),
     )
-    (result,) = responder.results(responder.type("run", str(responder.plan_path), "--yes", "--output=json", code=7))
+    (result,) = responder.results(responder.runbook("run", str(responder.plan_path), "--yes", "--output=json", code=7))
     assert result["next"][0].split()[:2] == ["runbook", "triage"]
 
 
@@ -230,22 +230,24 @@ def test_a_host_that_answers_after_a_lost_command_is_not_called_silent(cluster):
         return results
 
     with mock.patch.object(Executor, "run_actions", reboot_m3):
-        (result,) = responder.results(responder.type("run", str(responder.plan_path), "--yes", "--output=json", code=4))
+        (result,) = responder.results(
+            responder.runbook("run", str(responder.plan_path), "--yes", "--output=json", code=4)
+        )
     assert REBOOTED_MESSAGE in result["error"]
     assert SILENT_NOW_TEXT not in str(result)
     assert result["next"] == [f"runbook {verb} {cluster.history.run_id}" for verb in ("resume", "rollback")]
 
 
 def test_after_an_unverified_late_rollback_nothing_says_that_the_old_data_is_removed(tmp_path, monkeypatch):
-    responder = FakeResponder(tmp_path, monkeypatch)
+    responder = FakeDriver(tmp_path, monkeypatch)
     run = responder.restore()
     responder.findings["verify"] = [
         ServesRestoredData().ok("m1", "it does"),
         NoSecondCluster().blocks("", "no", "look"),
     ]
-    said = [responder.type("rollback", "--discard-writes", code=7).err, responder.type("status").out]
+    said = [responder.runbook("rollback", "--discard-writes", code=7).stderr, responder.runbook("status").stdout]
     assert list_verified(replay_run(run)) == ["the API serves the old data from before the restore"]
-    said += [responder.type("finish", "--accept", "--yes").out, responder.type("status", run.id).out]
+    said += [responder.runbook("finish", "--accept", "--yes").stdout, responder.runbook("status", run.id).stdout]
     for text in (" ".join(screen.split()) for screen in said):
         assert OLD_DATA_IS_BACK in text
         assert not re.search("removes the old data|the old data was removed", text)
@@ -268,22 +270,22 @@ def swap_only(hosts, purpose):
 def test_a_rollback_completes_a_swap_whose_data_a_majority_has_served(cluster):
     responder = cluster.responder
     with swap_only(["m1", "m2"], "do"):
-        responder.type("run", str(responder.plan_path), "--yes", code=130)
+        responder.runbook("run", str(responder.plan_path), "--yes", code=130)
     put_back(responder.world)
-    responder.type("rollback", code=2)
-    responder.type("rollback", "--discard-writes", "--from", "m3")
+    responder.runbook("rollback", code=2)
+    responder.runbook("rollback", "--discard-writes", "--from", "m3")
     assert (kinds_of_data(responder.world), responder.world.violations) == ({"old"}, [])
 
 
 def test_a_person_is_asked_also_if_an_earlier_command_has_seen_the_revival(cluster):
     responder = cluster.responder
     with swap_only(["m1", "m2"], "do"):
-        responder.type("run", str(responder.plan_path), "--yes", code=130)
+        responder.runbook("run", str(responder.plan_path), "--yes", code=130)
     put_back(responder.world)
-    responder.type("rollback", code=2)
+    responder.runbook("rollback", code=2)
     cluster.agrees = 0
     cluster.give_a_terminal()
-    responder.type("rollback", "--discard-writes", "--from", "m3", code=2)
+    responder.runbook("rollback", "--discard-writes", "--from", "m3", code=2)
     assert len(cluster.prompts) == 1
 
 
@@ -291,14 +293,14 @@ def test_a_rollback_does_without_a_member_that_has_swapped_back_while_the_others
     responder = cluster.responder
     halt_before(cluster, "StartEtcd")
     with swap_only(["m1"], "undo"):
-        responder.type("rollback", code=130)
+        responder.runbook("rollback", code=130)
     put_back(responder.world)
     advised = ["runbook", "rollback"]
     for code in (2, 4):
-        (result,) = responder.results(responder.type(*advised[1:], "--output=json", code=code))
+        (result,) = responder.results(responder.runbook(*advised[1:], "--output=json", code=code))
         advised = result["next"][0].split()
         assert all("kube-apiserver" in host.containers for host in responder.world.members)
-    responder.type(*advised[1:])
+    responder.runbook(*advised[1:])
     assert kinds_of_data(responder.world) == {"old"}
     assert not [violation for violation in responder.world.violations if "serves revision" in violation]
 
@@ -307,8 +309,8 @@ def test_over_the_old_data_a_rollback_asks_nothing_and_starts_the_rest(cluster):
     responder = cluster.responder
     halt_before(cluster, "SwapData")
     put_back(responder.world, ["m1", "m2"])
-    responder.type("resume", code=4)
-    responder.type("rollback")
+    responder.runbook("resume", code=4)
+    responder.runbook("rollback")
     assert all("kube-apiserver" in host.containers for host in responder.world.members)
 
 
@@ -320,12 +322,12 @@ def test_over_the_restored_data_only_a_rollback_needs_consent(cluster, step, med
     halt_before(cluster, step)
     meddle(responder.world)
     if command == "resume":
-        responder.type("resume")
+        responder.runbook("resume")
         assert (kinds_of_data(responder.world), len(cluster.prompts)) == ({"the plan's snapshot"}, 0)
         return
-    (result,) = responder.results(responder.type("rollback", "--yes", "--output=json", code=2))
+    (result,) = responder.results(responder.runbook("rollback", "--yes", "--output=json", code=2))
     assert (result["reference"], kinds_of_data(responder.world)) == ("consent-needed", {"the plan's snapshot"})
-    responder.type(*result["next"][0].split()[1:])
+    responder.runbook(*result["next"][0].split()[1:])
     assert (kinds_of_data(responder.world), cluster.history.generation.number) == ({"old"}, 1)
     assert not [violation for violation in responder.world.violations if "serves revision" in violation]
 
@@ -335,18 +337,18 @@ def test_after_a_cancelled_rollback_the_revived_cluster_goes_on_serving(cluster)
     halt_before(cluster, "StartEtcd")
     put_back(responder.world, ["m1", "m3"])
     cluster.interrupt("SwapData", "rollback", "--discard-writes")
-    responder.type("rollback", "--to-restored", "--discard-writes", code=4)
+    responder.runbook("rollback", "--to-restored", "--discard-writes", code=4)
     assert all("kube-apiserver" in host.containers for host in responder.world.members)
-    assert "API is down" not in " ".join(responder.type("status").out.split())
+    assert "API is down" not in " ".join(responder.runbook("status").stdout.split())
     outage_count = len(cluster.history.outages)
-    responder.type("resume")
+    responder.runbook("resume")
     assert (len(cluster.history.outages), responder.world.violations) == (outage_count, [])
 
 
 def test_no_member_starts_under_an_api_server_that_has_come_back(cluster):
     halt_before(cluster, "StartEtcd")
     put_back(cluster.responder.world, only="kube-apiserver.yaml")
-    cluster.responder.type("resume")
+    cluster.responder.runbook("resume")
     assert cluster.responder.world.violations == []
 
 
@@ -354,7 +356,7 @@ def test_no_member_starts_under_an_api_server_that_has_come_back(cluster):
 def test_an_etcd_that_was_started_alone_needs_no_consent_and_no_work_by_hand(cluster, step):
     halt_before(cluster, step)
     put_back(cluster.responder.world, ["m2"], only="etcd.yaml")
-    cluster.responder.type("resume")
+    cluster.responder.runbook("resume")
     assert cluster.responder.world.violations == []
 
 
@@ -363,7 +365,7 @@ def test_writes_from_before_the_stop_and_a_reboot_are_no_sign(cluster, step):
     write(cluster.responder.world)
     halt_before(cluster, step)
     cluster.responder.world.hosts["m1"].reboot()
-    cluster.responder.type("resume")
+    cluster.responder.runbook("resume")
     assert not cluster.history.was_revived
 
 
@@ -371,7 +373,7 @@ def test_finish_names_the_writes_although_the_responder_has_agreed(cluster):
     halt_before(cluster, "SwapData")
     put_back(cluster.responder.world)
     cluster.write()
-    cluster.responder.type("resume", "--yes")
+    cluster.responder.runbook("resume", "--yes")
     lines = cluster.history.lines
     loss = {**lines[-1], "event": "loss", "why": "", "member": "m1", "created": 70, "changed": 0, "deleted": 0}
     (notice,) = only_copies.describe_lost_objects(replay([*lines, loss]))

@@ -20,8 +20,8 @@ from runbook.operate.consent.prompt import WAIT_SECONDS
 from runbook.operate.operation import EtcdOperation
 from runbook.procedures.registry import RESTORE
 from runbook.runs.directory import all_runs
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
-from tests.support.fake.responder import FakeResponder
 from tests.support.waiting_cluster import WaitingCluster
 
 pytestmark = pytest.mark.slow
@@ -86,7 +86,7 @@ def preparation(cluster):
 
 
 def pause(cluster):
-    cluster.responder.type(*prompt(cluster), "--yes", "--pause-at", "before-outage", code=4)
+    cluster.responder.runbook(*prompt(cluster), "--yes", "--pause-at", "before-outage", code=4)
     return ("resume",)
 
 
@@ -157,7 +157,7 @@ def cells():
 
 @pytest.fixture
 def responder(tmp_path, monkeypatch):
-    return FakeResponder(tmp_path, monkeypatch)
+    return FakeDriver(tmp_path, monkeypatch)
 
 
 def data_in_place(responder):
@@ -189,7 +189,7 @@ def test_each_change_of_the_cluster_during_each_wait_gets_the_expected_outcome(r
     data = data_in_place(responder)
     journals = [run.read_lines() for run in all_runs()]
 
-    typed = responder.type(*command, code=code)
+    typed = responder.runbook(*command, code=code)
 
     assert (data_in_place(responder) != data) == (code == 0)
     assert all("kube-apiserver" in host.containers for host in responder.world.hosts.values())
@@ -199,15 +199,15 @@ def test_each_change_of_the_cluster_during_each_wait_gets_the_expected_outcome(r
     if change == "new writes" and code == 2:
         assert cluster.prompts[-1].count("70 configmaps" if "rollback" in wait.__name__ else "70 objects") == 1
     elif change == "new writes" and where == "script":
-        assert "70 objects" in " ".join(typed.err.split())
+        assert "70 objects" in " ".join(typed.stderr.split())
     if code == 2 and journals:
         assert [run.read_lines() for run in all_runs()] == journals
     elif code == 2:
         assert (len(all_runs()), cluster.history.closed) == (1, True)
     if code == 4:
-        (result,) = responder.results(responder.type("resume", "--output=json", code=4))
+        (result,) = responder.results(responder.runbook("resume", "--output=json", code=4))
         assert result["reference"] == "more-at-stake"
-        responder.type(*result["next"][1].split()[1:])
+        responder.runbook(*result["next"][1].split()[1:])
         assert data_in_place(responder) != data
 
 
@@ -217,12 +217,12 @@ def test_the_quick_recheck_gives_the_same_result_as_the_full_recheck(tmp_path, c
         (tmp_path / way).mkdir()
         with pytest.MonkeyPatch.context() as patch:
             beginning, happen = CHANGES[change]
-            cluster = WaitingCluster(FakeResponder(tmp_path / way, patch), agrees=1, **beginning)
+            cluster = WaitingCluster(FakeDriver(tmp_path / way, patch), agrees=1, **beginning)
             if way == "long":
                 patch.setattr(LastLook, "_shows_change", lambda *_: True)
             cluster.meanwhile = lambda: happen(cluster)
             cluster.give_a_terminal()
-            code = cluster.responder.type(*prompt(cluster), code=None).code
+            code = cluster.responder.runbook(*prompt(cluster), code=None).returncode
             history = cluster.history
             worse = [change for line in history.lines if line["event"] == "stakes" for change in line["worse"]]
             return code, len(cluster.prompts), worse, history.status
@@ -234,7 +234,7 @@ def test_the_quick_recheck_gives_the_same_result_as_the_full_recheck(tmp_path, c
 def test_predictions_and_readings_are_repeated_only_after_a_wait(responder, thinks, passes):
     cluster = WaitingCluster(responder, agrees=2, thinks=thinks)
     cluster.give_a_terminal()
-    responder.type(*prompt(cluster))
+    responder.runbook(*prompt(cluster))
     for check in ("KubeletActive", "DiskSpace", "WayBack", "WhatIsLost"):
         assert sum(check in checks for checks in cluster.passes) == passes
 
@@ -251,7 +251,7 @@ def test_a_guard_that_reads_the_data_is_repeated_before_the_outage_if_the_files_
         cluster.failing_check = guard
 
     cluster.while_preparing(copy_files_in)
-    assert "it fails" in responder.type(*prompt(cluster), "--yes", code=3).err
+    assert "it fails" in responder.runbook(*prompt(cluster), "--yes", code=3).stderr
     assert not cluster.history.outages
 
 
@@ -259,7 +259,7 @@ def test_a_guard_that_reads_the_data_is_repeated_before_the_outage_if_the_files_
 def test_each_guard_is_repeated_directly_before_the_outage_also_with_yes(responder, guard):
     cluster = WaitingCluster(responder)
     cluster.while_preparing(lambda: setattr(cluster, "failing_check", guard))
-    assert "it fails" in responder.type(*prompt(cluster), "--yes", code=3).err
+    assert "it fails" in responder.runbook(*prompt(cluster), "--yes", code=3).stderr
     history = cluster.history
     assert (history.was_refused, history.steps["RestoreAside"], history.outages) == (True, "UNDONE", [])
 
@@ -269,7 +269,7 @@ def test_after_a_pause_only_the_room_for_the_preparation_is_not_checked_again(re
     cluster = WaitingCluster(responder)
     pause(cluster)
     cluster.failing_check = check
-    responder.type("resume", "--yes", code=code)
+    responder.runbook("resume", "--yes", code=code)
     assert bool(cluster.history.outages) == (code == 0)
 
 
@@ -285,7 +285,7 @@ def test_a_guard_that_blocks_before_the_outage_of_a_rollback_leaves_the_run_as_i
         prepare_for(operation, step)
 
     responder.patch.setattr(EtcdOperation, "prepare_for", booting)
-    assert "it fails" in responder.type(*ROLLBACK, "--yes", code=3).err
+    assert "it fails" in responder.runbook(*ROLLBACK, "--yes", code=3).stderr
     assert (cluster.history.status, len(cluster.history.outages), data_in_place(responder)) == ("complete", 1, data)
 
 
@@ -295,7 +295,7 @@ def test_a_database_that_is_overwritten_in_place_needs_consent(responder, was_da
     cluster.meanwhile = lambda: setattr(cluster, "is_damaged", is_damaged)
     cluster.give_a_terminal()
     has_changed = was_damaged != is_damaged
-    responder.type(*prompt(cluster), code=2 if has_changed else 0)
+    responder.runbook(*prompt(cluster), code=2 if has_changed else 0)
     assert sum("WayBack" in checks for checks in cluster.passes) == 1 + has_changed
 
 
@@ -306,7 +306,7 @@ def test_a_busy_cluster_causes_one_question(responder, wait):
     cluster.write()
     cluster.meanwhile = cluster.write
     cluster.give_a_terminal()
-    responder.type(*command)
+    responder.runbook(*command)
     assert (len(cluster.prompts), len(all_runs())) == (1, 1)
     assert "between now and when the API stops" in " ".join(cluster.prompts[0].split())
     assert wait is not prompt or sum("WhatIsLost" in checks for checks in cluster.passes) == 1
@@ -316,13 +316,13 @@ def test_a_port_that_is_taken_during_the_prompt_stops_the_run(responder):
     cluster = WaitingCluster(responder, serves=False, agrees=1)
     cluster.meanwhile = lambda: setattr(cluster, "failing_check", "Listeners")
     cluster.give_a_terminal()
-    responder.type(*prompt(cluster), code=3)
+    responder.runbook(*prompt(cluster), code=3)
     assert not cluster.history.outages
 
 
 def approved_run(cluster):
     plan = str(cluster.responder.plan_path)
-    return "run", plan, "--approve", cluster.responder.type("preview", plan).out.split()[-1]
+    return "run", plan, "--approve", cluster.responder.runbook("preview", plan).stdout.split()[-1]
 
 
 @pytest.mark.parametrize(
@@ -338,22 +338,22 @@ def approved_run(cluster):
 def test_a_digest_records_that_the_preview_saw_no_cluster_or_no_data(responder, previewed, now, code):
     cluster = WaitingCluster(responder, **previewed)
     plan = str(responder.plan_path)
-    digest = responder.type("preview", "--check", plan).out.split()[-1]
-    assert (digest == responder.type("preview", plan).out.split()[-1]) == (not previewed)
+    digest = responder.runbook("preview", "--check", plan).stdout.split()[-1]
+    assert (digest == responder.runbook("preview", plan).stdout.split()[-1]) == (not previewed)
     vars(cluster).update(now)
-    responder.type("run", plan, "--approve", digest, code=code)
+    responder.runbook("run", plan, "--approve", digest, code=code)
     assert len(all_runs()) == (code == 0)
 
 
 def test_a_check_that_blocks_an_approved_run_of_a_dead_cluster_is_an_event_of_that_run(responder):
     cluster = WaitingCluster(responder, serves=False)
     plan = str(responder.plan_path)
-    digest = responder.type("preview", "--check", plan).out.split()[-1]
+    digest = responder.runbook("preview", "--check", plan).stdout.split()[-1]
     cluster.failing_check = "Members"
-    typed = responder.type("run", plan, "--approve", digest, "--output=json", code=3)
-    events = [json.loads(line) for line in typed.out.splitlines()]
+    typed = responder.runbook("run", plan, "--approve", digest, "--output=json", code=3)
+    events = [json.loads(line) for line in typed.stdout.splitlines()]
     assert "Members" in [event["check"] for event in events if event.get("event") == "finding"]
-    assert cluster.history.run_id in typed.out
+    assert cluster.history.run_id in typed.stdout
     assert cluster.history.closed
 
 
@@ -362,9 +362,9 @@ def test_a_resume_that_is_declined_after_the_preparation_can_be_resumed(responde
     halt_under_the_lock(cluster)
     cluster.while_preparing(lambda: setattr(cluster, "serves", True))
     cluster.give_a_terminal()
-    responder.type("resume", code=2)
+    responder.runbook("resume", code=2)
     assert (cluster.history.reason, cluster.history.in_outage) == (MORE_AT_STAKE, False)
-    responder.type("resume", "--yes")
+    responder.runbook("resume", "--yes")
 
 
 @pytest.mark.parametrize("wait", [halt_under_the_lock, rollback_prompt, approved_run])
@@ -373,9 +373,9 @@ def test_a_script_halts_if_the_cluster_comes_back_during_the_preparation(respond
     command = wait(cluster)
     cluster.while_preparing(lambda: setattr(cluster, "serves", True))
     data = data_in_place(responder)
-    responder.type(*command, code=4)
+    responder.runbook(*command, code=4)
     assert (cluster.history.reason, cluster.history.in_outage, data_in_place(responder)) == (MORE_AT_STAKE, False, data)
-    responder.type("resume", "--yes")
+    responder.runbook("resume", "--yes")
     assert data_in_place(responder) != data
 
 
@@ -392,7 +392,7 @@ def test_an_own_step_that_starts_the_cluster_during_the_preparation_runs_once(re
 
     responder.patch.setattr(EtcdOperation, "run_local_command", start)
     cluster.give_a_terminal()
-    responder.type(*prompt(cluster))
+    responder.runbook(*prompt(cluster))
     assert (len(commands), len(cluster.prompts), len(all_runs())) == (1, 2, 1)
     assert cluster.prompts[1].startswith("More is at stake")
 
@@ -404,7 +404,7 @@ def test_the_last_look_is_one_pass_that_reads_no_data(responder, serves, yes):
         responder.restore()
     else:
         cluster.give_a_terminal()
-        responder.type(*prompt(cluster))
+        responder.runbook(*prompt(cluster))
     first, last = (checks for checks in cluster.passes if "Peers" in checks)
     assert {"WayBack", "WhatIsLost", "SnapshotWhole", "SnapshotContent"} <= first - last
 
@@ -414,7 +414,7 @@ def test_data_that_appears_after_the_second_question_still_needs_consent(respond
     changes = iter([cluster.write, lambda: setattr(cluster, "directory", "2.2")])
     cluster.meanwhile = lambda: next(changes)()
     cluster.give_a_terminal()
-    responder.type(*prompt(cluster), code=2)
+    responder.runbook(*prompt(cluster), code=2)
     assert len(cluster.prompts) == 3
 
 
@@ -432,7 +432,7 @@ def test_the_checks_are_repeated_after_a_further_question(responder, wait, check
     cluster.while_preparing(lambda: setattr(cluster, "serves", True))
     cluster.give_a_terminal()
     data = data_in_place(responder)
-    assert "it fails" in responder.type(*wait(cluster), code=3).err
+    assert "it fails" in responder.runbook(*wait(cluster), code=3).stderr
     assert (len(cluster.prompts), data_in_place(responder)) == (2, data)
 
 
@@ -442,7 +442,7 @@ def test_an_answer_at_a_resume_is_remembered(responder):
     cluster.write()
     cluster.give_a_terminal()
     cluster.interrupt("StopApiServers", "resume")
-    responder.type("resume")
+    responder.runbook("resume")
     assert stakes.accepted_stakes(cluster.history).loss.created == 70
 
 
@@ -451,9 +451,9 @@ def test_a_halted_rollback_needs_its_own_yes_for_a_cluster_that_serves_again(res
     rollback_halt(cluster)
     cluster.serves = True
     data = data_in_place(responder)
-    responder.type(*ROLLBACK, code=4)
+    responder.runbook(*ROLLBACK, code=4)
     assert data_in_place(responder) == data
-    responder.type(*ROLLBACK, "--yes")
+    responder.runbook(*ROLLBACK, "--yes")
     assert data_in_place(responder) != data
 
 
@@ -461,7 +461,7 @@ def test_an_api_that_returns_is_noticed_without_etcdctl(responder):
     cluster = WaitingCluster(responder, serves=False, has_etcdctl=False)
     halt(cluster)
     cluster.serves = True
-    responder.type("resume", code=4)
+    responder.runbook("resume", code=4)
     assert cluster.history.reason == MORE_AT_STAKE
 
 
@@ -476,9 +476,9 @@ def test_a_resume_that_repeats_the_first_checks_does_not_inherit_yes(responder, 
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(RunChecks, "run_step", interrupted)
-        responder.type(*prompt(cluster), "--yes", code=130)
+        responder.runbook(*prompt(cluster), "--yes", code=130)
     cluster.serves = serves_again
-    responder.type("resume", code=4 if serves_again else 0)
+    responder.runbook("resume", code=4 if serves_again else 0)
     assert cluster.history.may_have_served != serves_again
 
 
@@ -487,8 +487,8 @@ def test_a_declined_resume_says_how_to_end_the_run(responder):
     halt(cluster)
     cluster.write()
     cluster.give_a_terminal()
-    assert f"runbook rollback {cluster.history.run_id}" in responder.type("resume", code=2).err
-    responder.type("rollback", cluster.history.run_id)
+    assert f"runbook rollback {cluster.history.run_id}" in responder.runbook("resume", code=2).stderr
+    responder.runbook("rollback", cluster.history.run_id)
     assert cluster.history.status == "rolled-back"
 
 
@@ -498,7 +498,7 @@ def test_an_outage_that_has_begun_is_not_held_up(responder):
     cluster.serves = True
     cluster.source.write_text("another")
     cluster.give_a_terminal()
-    responder.type("resume")
+    responder.runbook("resume")
     assert not cluster.prompts
 
 
@@ -507,7 +507,7 @@ def test_the_result_offers_a_rollback_if_the_data_came_back(responder, comes_bac
     cluster = WaitingCluster(responder, serves=False, directory="")
     halt(cluster)
     cluster.directory = "2.2" if comes_back else ""
-    result = responder.type("resume", "--yes").out
+    result = responder.runbook("resume", "--yes").stdout
     assert ("runbook rollback" in result) == comes_back
     assert "damaged" not in result
 
@@ -529,5 +529,5 @@ def test_the_guard_adds_one_pass_to_a_run_and_two_round_trips_more_to_a_rollback
     monkeypatch.setattr(Guard, "reconsider", counting)
     responder.restore()
     assert added == [False]
-    responder.type(*ROLLBACK)
+    responder.runbook(*ROLLBACK)
     assert added == [False] * 4

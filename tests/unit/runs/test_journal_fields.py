@@ -7,14 +7,14 @@ import pytest
 from runbook.model.finding import Finding, Severity
 from runbook.procedures.etcd import scripts
 from runbook.runs.directory import all_runs
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import EngineKilled
-from tests.support.fake.responder import FakeResponder
 
 
 @pytest.fixture
 def responder(tmp_path, monkeypatch):
     """A run was killed part-way."""
-    responder = FakeResponder(tmp_path, monkeypatch)
+    responder = FakeDriver(tmp_path, monkeypatch)
     responder.findings["preflight"] = [Finding("Locks", "m1", Severity.WARNS, "saw", "do", data={"id": 1})]
     responder.injector.at = 150
     with pytest.raises(EngineKilled):
@@ -23,7 +23,7 @@ def responder(tmp_path, monkeypatch):
 
 
 def told(responder, *words):
-    events = map(json.loads, responder.type(*words, "--output", "json").out.splitlines())
+    events = map(json.loads, responder.runbook(*words, "--output", "json").stdout.splitlines())
     return [event for event in events if event["event"] == "build"]
 
 
@@ -34,7 +34,7 @@ def test_the_same_steps_are_continued_without_a_word_also_by_another_user_with_o
     settings.write_text(responder.plan_path.read_text() + "  timeouts: {stop: 200s}\n")
     assert told(responder, "resume", "--plan", str(settings)) == []
     assert told(responder, "finish", "--yes") == []
-    assert not json.loads(responder.type("status", "--output", "json").out)["other_steps"]
+    assert not json.loads(responder.runbook("status", "--output", "json").stdout)["other_steps"]
 
 
 @pytest.mark.slow
@@ -42,11 +42,11 @@ def test_other_steps_are_said_and_both_builds_are_journalled(responder):
     header = all_runs()[0].read_lines()[0]
     responder.patch.setattr(scripts, "SWAP", f"{scripts.SWAP}\n")
     responder.patch.setattr("runbook.runs.program_source.origin", lambda: {"commit": "ab" * 20})
-    resumed = responder.type("resume")
+    resumed = responder.runbook("resume")
     (line,) = (line for line in all_runs()[0].read_lines() if line["event"] == "build")
     assert line["previewed"] == {key: header[key] for key in ("version", "installed", "steps_digest")}
     assert line["running"]["installed"] == {"commit": "ab" * 20}
     assert line["running"]["steps_digest"] != header["steps_digest"]
-    for text in (resumed.err, responder.type("status").out, responder.type("report").out):
+    for text in (resumed.stderr, responder.runbook("status").stdout, responder.runbook("report").stdout):
         assert "abababababab" in text
-    assert json.loads(responder.type("status", "--output", "json").out)["other_steps"]
+    assert json.loads(responder.runbook("status", "--output", "json").stdout)["other_steps"]

@@ -19,7 +19,7 @@ from runbook.view.report import aftercare, data_loss, document, html, loss_text
 from runbook.view.report.aftercare import list_verified
 from runbook.view.report.data_loss import RunLoss
 from runbook.view.status_page.content import build_content
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow
@@ -29,8 +29,8 @@ UPGRADE = "upgrade etcd"
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
-    found = FakeResponder(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
+    found = FakeDriver(tmp_path, monkeypatch)
     found.findings["preflight"] = [
         Finding("WhatIsLost", "", Severity.WARNS, "310 created", "use a newer snapshot", data=SNAPSHOT),
         *(
@@ -42,8 +42,8 @@ def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeResponder:
     return found
 
 
-def test_the_result_has_the_loss_and_the_manual_tasks(responder: FakeResponder) -> None:
-    said = responder.type("run", str(responder.plan_path), "--yes").out
+def test_the_result_has_the_loss_and_the_manual_tasks(responder: FakeDriver) -> None:
+    said = responder.runbook("run", str(responder.plan_path), "--yes").stdout
     assert re.search(r" 310 \D+ 110 ", " ".join(said.split()))
     assert "rollout restart daemonset kube-proxy" in said
     assert f"{UPGRADE} (on m1, m2)" in said
@@ -54,10 +54,10 @@ def test_the_result_has_the_loss_and_the_manual_tasks(responder: FakeResponder) 
     )
 
 
-def test_a_closed_run_repeats_nothing(responder: FakeResponder) -> None:
-    responder.type("run", str(responder.plan_path), "--yes")
-    responder.type("rollback", "--discard-writes")
-    said = responder.type("finish", "--yes").out
+def test_a_closed_run_repeats_nothing(responder: FakeDriver) -> None:
+    responder.runbook("run", str(responder.plan_path), "--yes")
+    responder.runbook("rollback", "--discard-writes")
+    said = responder.runbook("finish", "--yes").stdout
     assert "kube-proxy" not in said, "the run is closed"
 
 
@@ -91,21 +91,21 @@ def test_a_count_that_may_be_too_low_says_so(created: int, deleted: int) -> None
     golden(said)
 
 
-def test_an_unverified_run_and_its_resume_tell_everything(responder: FakeResponder) -> None:
+def test_an_unverified_run_and_its_resume_tell_everything(responder: FakeDriver) -> None:
     gone = Finding("Pods", "", Severity.WARNS, "a pod starts", "wait")
     responder.findings["verify"] = [Finding("NodesReady", "", Severity.BLOCKS, "not ready"), gone]
-    said = responder.type("run", str(responder.plan_path), "--yes", code=7).err.partition("not-verified")[2]
+    said = responder.runbook("run", str(responder.plan_path), "--yes", code=7).stderr.partition("not-verified")[2]
     assert all(part in said for part in ("310", "daemonset kube-proxy", "argocd", UPGRADE, "9 s behind", gone.saw))
     responder.findings["verify"] = [
         Finding("NodesReady", "", Severity.WARNS, "dead", "delete the node", data=ADVICE_FOR_LATER),
         Finding("Rbac", "m1", Severity.WARNS, "an odd role", "look"),
     ]
-    (result,) = responder.results(responder.type("resume", "--output", "json"))
-    for found in (result, json.loads(responder.type("status", "--output", "json").out)):
+    (result,) = responder.results(responder.runbook("resume", "--output", "json"))
+    for found in (result, json.loads(responder.runbook("status", "--output", "json").stdout)):
         assert found["lost"]["created"] == 310
         assert [todo["why"] for todo in found["follow_up"][-2:]] == [UPGRADE, "delete the node"]
         assert [(w["reference"], w["seen"]) for w in found["open_warnings"]] == [("clock", "before"), ("rbac", "after")]
-    status = responder.type("status").out
+    status = responder.runbook("status").stdout
     assert f"5. {UPGRADE}" in status
     assert "an odd role" in status
 
@@ -116,7 +116,7 @@ def test_advice_on_a_member_outside_the_plan_outlasts_the_restore() -> None:
     assert "ADVICE" not in aftercare.describe_warning({**found, "reference": "clock"})
 
 
-def test_the_pages_of_a_run_show_its_findings_and_its_loss(responder: FakeResponder) -> None:
+def test_the_pages_of_a_run_show_its_findings_and_its_loss(responder: FakeDriver) -> None:
     responder.findings["preflight"] += [Finding("RestoreNeeded", "", Severity.WARNS, "healthy before the run")]
     responder.findings["verify"] = [
         Finding("NodesReady", "", Severity.OK, "3 nodes Ready"),

@@ -20,8 +20,8 @@ from runbook.view.status_page import content as board
 from runbook.view.status_page.content import PageContent, build_content, make_content_reader
 from runbook.view.status_page.server import render_page
 from tests.support import lifelike
+from tests.support.driver.fake import FakeDriver
 from tests.support.examples import examples
-from tests.support.fake.responder import FakeResponder
 from tests.support.golden import golden
 from tests.support.page_site import ENGINE
 from tests.support.report_pages import SOME, journal_with_text, skeleton
@@ -128,7 +128,7 @@ def test_after_the_restore_the_work_by_hand_comes_first(runs: dict[str, lifelike
 
 
 def test_while_a_process_has_locked_the_run_it_is_not_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    run = FakeResponder(tmp_path, monkeypatch).restore()
+    run = FakeDriver(tmp_path, monkeypatch).restore()
     read = make_content_reader(run)
     with run.lock_directory():
         assert not read().over

@@ -15,8 +15,8 @@ from runbook.model.run_status import RUN_STATES
 from runbook.model.states import STEP_STATES
 from runbook.runs import journal_schema
 from tests.integration.compat.releases import LAST
+from tests.support.driver.fake import FakeDriver
 from tests.support.events import schema_violations
-from tests.support.fake.responder import FakeResponder
 from tools.event_reference import fields, kinds, part, schema, signatures
 
 BEFORE = {"run", "adopted"}
@@ -74,7 +74,7 @@ def test_each_required_field_is_required() -> None:
 
 
 def test_the_schema_is_printed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    assert json.loads(FakeResponder(tmp_path, monkeypatch).type("schema", "events").out) == schema()
+    assert json.loads(FakeDriver(tmp_path, monkeypatch).runbook("schema", "events").stdout) == schema()
 
 
 def test_no_field_of_the_last_release_is_removed_renamed_or_of_another_type() -> None:

@@ -15,7 +15,7 @@ from runbook.runs.run_history import RunHistory
 from runbook.view.preview.follow_up import describe_task, list_follow_up_tasks
 from runbook.view.report import aftercare
 from runbook.view.status_page.content import make_content_reader
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, findings
 
 KUBECTL = "kubectl --kubeconfig /etc/kubernetes/admin.conf"
@@ -86,17 +86,17 @@ def test_without_an_answer_every_item_has_its_condition():
 @pytest.mark.parametrize(("cluster", "count"), [(FULL, 4), ({}, 0), ({"failing": ("m1", "m2", "m3")}, 4)])
 def test_every_screen_and_page_has_the_same_items(cluster, count, tmp_path, monkeypatch):
     finding = looked(**cluster)
-    responder = FakeResponder(tmp_path, monkeypatch)
+    responder = FakeDriver(tmp_path, monkeypatch)
     responder.findings["verify"] = [finding]
-    result = responder.type("run", str(responder.plan_path), "--yes").out
-    work = json.loads(responder.type("status", "--output", "json").out)["follow_up"]
+    result = responder.runbook("run", str(responder.plan_path), "--yes").stdout
+    work = json.loads(responder.runbook("status", "--output", "json").stdout)["follow_up"]
     assert len(work) == count + 1, "the fake hosts count no loss, so a reminder about revoked access is added"
     (run,) = all_runs()
     shown = (
         result,
-        responder.type("status").out,
-        responder.type("report").out,
-        LexborHTMLParser(responder.type("report", "--output", "html").out).body.text(),
+        responder.runbook("status").stdout,
+        responder.runbook("report").stdout,
+        LexborHTMLParser(responder.runbook("report", "--output", "html").stdout).body.text(),
         " ".join(text for item in make_content_reader(run)().parts["next"] for text in item),
     )
     for text in map(letters, shown):

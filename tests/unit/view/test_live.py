@@ -23,7 +23,7 @@ from runbook.view.progress.listener import RunStart
 from runbook.view.progress.live import LiveView
 from runbook.view.progress.rows import Mark, StepRow
 from runbook.view.progress.tracker import Tracker
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.sessions import PROCEDURE, RUN, Simulation, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
@@ -62,9 +62,9 @@ def lines_until(step: str, state: str) -> tuple[Simulation, int]:
 
 
 def test_finish_does_not_draw_the_steps_of_the_outage_again(tmp_path, monkeypatch) -> None:
-    responder = FakeResponder(tmp_path, monkeypatch)
+    responder = FakeDriver(tmp_path, monkeypatch)
     run = responder.restore()
-    responder.type("finish", "--yes")
+    responder.runbook("finish", "--yes")
     live, _, _ = view(responder.plan)
     live.start(RunStart(responder.plan, PROCEDURE, run.id, run.read_lines()))
     live.stop(None, replay(run.read_lines()))

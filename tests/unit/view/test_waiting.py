@@ -15,7 +15,7 @@ import pytest
 from runbook.base.waits import WAITS
 from runbook.model.finding import Finding
 from runbook.view.progress import waiting
-from tests.support.fake.responder import FakeResponder
+from tests.support.driver.fake import FakeDriver
 from tests.support.patching import everywhere
 from tests.support.patience import scale_seconds
 from tests.support.waits import set_waits
@@ -98,7 +98,7 @@ def test_a_stream_that_is_gone_stops_nothing(quick: pytest.MonkeyPatch) -> None:
 def test_a_checked_preview_prints_its_progress_only_on_standard_error(
     quick: pytest.MonkeyPatch, tmp_path: Path, output: str
 ) -> None:
-    responder, looks = FakeResponder(tmp_path, quick), threading.Semaphore(0)
+    responder, looks = FakeDriver(tmp_path, quick), threading.Semaphore(0)
     everywhere(quick, "runbook.stores.copying.progress.describe_current", lambda: looks.release() or LINE)
 
     def slowly(*_: object, tell: Callable[[str], None]) -> list[Finding]:
@@ -107,11 +107,11 @@ def test_a_checked_preview_prints_its_progress_only_on_standard_error(
         return []
 
     everywhere(quick, "runbook.checks.runner.inspect", slowly)
-    typed = responder.type("preview", str(responder.plan_path), "--check", "--output", output)
-    assert LINE in typed.err.splitlines()
-    assert "asking" not in typed.err, "a stage is shown only while nothing else is"
-    assert "asking" not in typed.out.partition("SCRIPTS")[0].partition('"scripts"')[0]
-    assert "reading" not in typed.out.partition("SCRIPTS")[0].partition('"scripts"')[0]
+    typed = responder.runbook("preview", str(responder.plan_path), "--check", "--output", output)
+    assert LINE in typed.stderr.splitlines()
+    assert "asking" not in typed.stderr, "a stage is shown only while nothing else is"
+    assert "asking" not in typed.stdout.partition("SCRIPTS")[0].partition('"scripts"')[0]
+    assert "reading" not in typed.stdout.partition("SCRIPTS")[0].partition('"scripts"')[0]
 
 
 def test_a_wait_is_named_in_a_pipe_while_it_lasts(quick: pytest.MonkeyPatch) -> None:

@@ -15,9 +15,9 @@ from runbook.runs.journal import Journal
 from tests.lab.meddler.cases import Case, InvocationMode, Moment, Opportunity
 from tests.lab.meddler.machine import result_in
 from tests.lab.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Observation, Record, Served, Write
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import EngineKilled, FakeHosts
 from tests.support.fake.machine import FakeHost
-from tests.support.fake.responder import FakeResponder
 from tests.support.fake.takeover import reachable_by_address
 from tests.support.patching import everywhere
 
@@ -25,7 +25,7 @@ from tests.support.patching import everywhere
 class FakeScene:
     def __init__(self, case: Case, home: Path, patch: pytest.MonkeyPatch) -> None:
         self.case = case
-        self._program = FakeResponder(home, patch)
+        self._program = FakeDriver(home, patch)
         self.world = self._program.world
         self.plan = self._program.plan_path
         self.responder = home / "responder"
@@ -51,11 +51,13 @@ class FakeScene:
             if manner is InvocationMode.PERSON:
                 _give_a_terminal(patch, questions.append)
             try:
-                typed = self._program.type(*words, "--output=json", code=None)
+                typed = self._program.runbook(*words, "--output=json", code=None)
             except EngineKilled:
                 self._await_commands()
                 return self.note(Command(words, -signal.SIGKILL, 0, {}, ""))
-        return self.note(Command(words, typed.code, len(questions), result_in(typed.out), typed.out + typed.err))
+        return self.note(
+            Command(words, typed.returncode, len(questions), result_in(typed.stdout), typed.stdout + typed.stderr)
+        )
 
     def interrupt(self, words: Sequence[str], moment: Moment, meddle: Callable[[], None]) -> None:
         """Let the responder type a command, and the meddler act at that moment of it."""

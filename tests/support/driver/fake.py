@@ -1,4 +1,4 @@
-"""The command line on the fake hosts: what a responder types, sees, and gets as an exit code."""
+"""The driver's back end for the fake hosts."""
 
 from __future__ import annotations
 
@@ -10,9 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.guidance import only_copies
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
@@ -21,8 +19,8 @@ from runbook.model.transport import Claim, RunHosts
 from runbook.operate.snapshots import approved_data
 from runbook.planfile import load as planfile
 from runbook.runs.directory import Run, all_runs
-from tests.support.errors import next_steps
-from tests.support.events import check_events
+from tests.support.driver.base import Driver, TypedCommand
+from tests.support.driver.in_process import invoke
 from tests.support.fake.hosts import FakeHosts, FaultInjector
 from tests.support.fake.sessions import SHA256, keep_only_counted_data
 from tests.support.fake.world import World
@@ -43,22 +41,11 @@ spec:
 
 
 @dataclass
-class CommandOutput:
-    """What a command printed, and its exit code."""
+class FakeDriver(Driver):
+    """A person with a plan for three fake hosts.
 
-    code: int
-    out: str
-    err: str
-
-    @property
-    def next(self) -> list[str]:
-        """The commands that it says to type next, with their notes."""
-        return next_steps(self.err or self.out)
-
-
-@dataclass
-class FakeResponder:
-    """A responder with a plan. ``findings`` is what the checks find, by their group; nothing at first."""
+    ``findings`` is what the checks find, by their group; nothing at first.
+    """
 
     home: Path
     patch: pytest.MonkeyPatch
@@ -122,21 +109,16 @@ class FakeResponder:
 
         return connect
 
-    def type(self, *words: str, code: int | None = 0) -> CommandOutput:
-        """Type a command; fails where its exit code is another one."""
-        self.patch.setattr("sys.argv", ["runbook", *words])
-        done = CliRunner().invoke(cli, list(words), prog_name="runbook")
-        typed = CommandOutput(done.exit_code, done.stdout, done.stderr)
-        check_events(words, typed.out)
-        assert code is None or typed.code == code, f"{words}: exit {typed.code}\n{typed.out}\n{typed.err}"
-        return typed
+    def execute(self, *args: str | Path) -> TypedCommand:
+        self.patch.setattr("sys.argv", ["runbook", *map(str, args)])
+        return invoke(*args)
 
     def restore(self, *options: str, code: int = 0) -> Run:
         """A run of the plan; the run."""
-        self.type("run", str(self.plan_path), "--yes", *options, code=code)
+        self.runbook("run", str(self.plan_path), "--yes", *options, code=code)
         return all_runs()[0]
 
-    def results(self, typed: CommandOutput) -> list[dict[str, Any]]:
+    def results(self, typed: TypedCommand) -> list[dict[str, Any]]:
         """The result lines of a command that printed JSON."""
-        lines = [json.loads(line) for line in typed.out.splitlines()]
+        lines = [json.loads(line) for line in typed.stdout.splitlines()]
         return [line for line in lines if line.get("event") == "result"]

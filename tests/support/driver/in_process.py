@@ -1,0 +1,17 @@
+"""Run a command in the test's own process, where the test can replace the hosts and the clock."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from click.testing import CliRunner
+
+from runbook.cli.main import cli
+from tests.support.driver.base import TypedCommand
+
+
+def invoke(*args: str | Path, env: Mapping[str, str] | None = None) -> TypedCommand:
+    """Run ``runbook ARGS``, with these additional variables."""
+    done = CliRunner().invoke(cli, list(map(str, args)), prog_name="runbook", env=env)
+    return TypedCommand(args, done.exit_code, done.stdout, done.stderr)
