@@ -181,11 +181,11 @@ def test_a_later_sidecar_is_never_skipped_in_silence(sidecar, laptop, store):
     (later,) = (one for one in laptop.document("snapshot", "list", url)["snapshots"] if one["later_release"])
     assert later["name"] == NEWER
     for words in (("verify", f"{url}?latest=verified"), ("extract", f"{url}?latest", "secret/default/known")):
-        assert f"{NEWER} is {later['why']}" in " ".join(laptop.type("snapshot", *words, *laptop.key).stderr.split())
-    assert NEWER not in laptop.type("snapshot", "verify", f"{url}?at={TAKEN:%FT%TZ}", *laptop.key).stderr
+        assert f"{NEWER} is {later['why']}" in " ".join(laptop.runbook("snapshot", *words, *laptop.key).stderr.split())
+    assert NEWER not in laptop.runbook("snapshot", "verify", f"{url}?at={TAKEN:%FT%TZ}", *laptop.key).stderr
     refused = laptop.document("snapshot", "verify", f"{url}/{NEWER}", *laptop.key, code=3)
     assert (later["why"] in refused["error"], refused["reference"]) == (True, "later-release")
-    assert NEWER in laptop.type("snapshot", "prune", backup_plan(laptop, store), "--yes").stderr
+    assert NEWER in laptop.runbook("snapshot", "prune", backup_plan(laptop, store), "--yes").stderr
     assert (store / NEWER).exists()
     assert json.loads((store / f"{NEWER}.json").read_text()) == sidecar
 
@@ -207,7 +207,7 @@ def test_unknown_keys_of_a_sidecar_survive_a_verification(laptop, store):
         value["stored"]["tier"] = ["cold"]
 
     edit(sidecar, add)
-    laptop.type("snapshot", "verify", f"file://{sidecar.with_suffix('')}", *laptop.key)
+    laptop.runbook("snapshot", "verify", f"file://{sidecar.with_suffix('')}", *laptop.key)
     after = json.loads(sidecar.read_text())
     assert after["verified"]
     assert (after["legal_hold"], after["read"]) == ({"until": 2999}, "\udc80")
@@ -219,7 +219,7 @@ def test_a_segment_names_its_format_and_unknown_keys_count_in_its_hash(laptop, s
     edit(path, lambda header: header.update(format="runbook/segment/v1", colour="blue"))
     header = segment.read(LocalStore(store), path.name).header
     assert header.sha256 == hashlib.sha256(path.read_bytes().partition(b"\n")[0]).hexdigest()
-    laptop.type("snapshot", "extract", f"file://{store}?latest", "secret/default/known", *laptop.key)
+    laptop.runbook("snapshot", "extract", f"file://{store}?latest", "secret/default/known", *laptop.key)
     recipients = json.loads(next(store.glob("*.age.json")).read_text())["stored"]["recipients"]
     written = json.loads(segment.seal(header, [b"entry"], recipients, None).header.line)
     assert written["format"] == "runbook/segment/v1"
@@ -233,7 +233,7 @@ def test_a_later_segment_is_not_called_broken(which, laptop, store):
         path.write_bytes(b'{"format": "runbook/segment/v2"}\nanything')
     words = ("snapshot", "extract", f"file://{store}?latest", "secret/default/known", *laptop.key)
     assert "runbook/segment/v2" in laptop.document(*words, code=3)["error"]
-    older = laptop.type("snapshot", "verify", f"file://{store}?latest=verified", *laptop.key)
+    older = laptop.runbook("snapshot", "verify", f"file://{store}?latest=verified", *laptop.key)
     assert "runbook/segment/v2" in older.stderr
     plan, _ = planfile.load_backup(backup_plan(laptop, store))
     listed = catalogue.read(LocalStore(store), datetime.now(UTC))

@@ -9,7 +9,7 @@ such as "killed"; tests/integration/compat/record.py has the scenarios.
 The fixture `laptop` is a user's machine with today's program:
 
 - `laptop.run(release, name)` copies a stored run to it, and `laptop.store(release)` copies a backup store.
-- `laptop.type(...)` runs a runbook command, and asserts that the exit code is `code`, by default 0.
+- `laptop.runbook(...)` runs a runbook command, and asserts that the exit code is `code`, by default 0.
 - `laptop.document(...)` does the same, and returns the parsed JSON output.
 
 `options.broken` and `shapes.broken` list the incompatible changes in the command line and in the structure of JSON
@@ -129,14 +129,14 @@ def test_the_comparisons_notice_a_break():
 def test_plans_are_valid_and_can_be_previewed(release, laptop):
     plans = sorted((release.stored / "plans").iterdir())
     assert plans
-    laptop.type("validate", *plans)
+    laptop.runbook("validate", *plans)
     assert laptop.document("preview", release.stored / "plans/restore.yaml")["steps"]
 
 
 @pytest.mark.parametrize(("release", "name"), RESTORES + PAUSED + KEPT_SNAPSHOTS + OTHER_RUNS, ids=str)
 def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name, laptop):
     run, recorded = laptop.run(release, name), (release.stored / name / "status.json").read_text()
-    shown = laptop.type("status", run.id, "--output", "json").stdout
+    shown = laptop.runbook("status", run.id, "--output", "json").stdout
     (listed,) = laptop.document("runs")["runs"]
     for document in (json.loads(shown), listed):
         assert {key: document[key] for key in STABLE_KEYS} == {key: json.loads(recorded)[key] for key in STABLE_KEYS}
@@ -149,7 +149,7 @@ def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name,
     assert reported["journal"]["unsigned"] is (release is FIRST)
     assert release.commit[:12] in reported["engines"][0]["build"]
     for words in (("status", run.id), ("report", run.id), ("report", run.id, "--output", "html")):
-        text = laptop.type(*words).stdout
+        text = laptop.runbook(*words).stdout
         assert run.id in text
         assert all(note in text for note in reported["outcome"]["notes"])
     assert bool(reported["outcome"]["notes"]) is (release is FIRST)
@@ -240,7 +240,7 @@ def test_saved_facts_load_without_loss_and_give_the_same_recommendation(release,
     assert leaves(json.loads(file.read_text())["facts"]) - leaves(saved_again["facts"]) == set()
     recorded, today = (
         content(directory / "report.json.gz"),
-        laptop.type("triage", "--facts", file, "--output", "json").stdout,
+        laptop.runbook("triage", "--facts", file, "--output", "json").stdout,
     )
     assert json.loads(today)["recommended"] == json.loads(recorded)["recommended"]
     if release is LAST:
@@ -249,7 +249,7 @@ def test_saved_facts_load_without_loss_and_give_the_same_recommendation(release,
 
 @each_with_facts
 def test_the_plans_of_triage_are_valid(release, laptop):
-    laptop.type("validate", *release.stored.glob("*/triage/*.yaml"))
+    laptop.runbook("validate", *release.stored.glob("*/triage/*.yaml"))
 
 
 def bring_kept_copies(release, laptop):
@@ -317,7 +317,7 @@ def test_a_kept_point_in_time_snapshot_is_found_and_decrypted(release, laptop, m
         )
         file = shutil.copyfile(plan.snapshot.path, laptop.home / "moment.db")
     assert laptop.document("snapshot", "verify", file)["revision"] == int(order_file.stem)
-    assert "replicas: 2" in laptop.type("snapshot", "extract", file, "deployment/shop/web").stdout
+    assert "replicas: 2" in laptop.runbook("snapshot", "extract", file, "deployment/shop/web").stdout
 
 
 @pytest.mark.parametrize("release", WITH_REPAIRS, ids=str)
@@ -329,7 +329,7 @@ def test_a_bundle_has_the_files_of_its_plan(release, laptop):
     plan = yaml.safe_load((laptop.run(release, "new-machines").path / "plan.yaml").read_text())
     assert set(plan["spec"]["restore"]["freshHosts"]["files"]) <= set(files)
     assert b"PRIVATE KEY" in files["/etc/kubernetes/pki/ca.key"]
-    laptop.type("snapshot", "verify", f"file://{store}/{item.sidecar.name}", "--identity-file", key)
+    laptop.runbook("snapshot", "verify", f"file://{store}/{item.sidecar.name}", "--identity-file", key)
 
 
 @pytest.mark.parametrize(("release", "name"), [*((release, "closed") for release in RELEASES), *OTHER_RUNS], ids=str)

@@ -53,8 +53,10 @@ class Driver(ABC):
         return done
 
     def document(self, *args: str | Path, code: int | None = 0) -> Any:
-        """Type a command with ``--output json``, and return the one document that it prints."""
-        return json.loads(self.runbook(*args, "--output", "json", code=code).stdout)
+        """Type a command with ``--output json``, and return its document. Of a stream of events, return the last."""
+        printed = self.runbook(*args, "--output", "json", code=code).stdout
+        is_stream = printed.startswith('{"')  # A document is indented, and an event has one line.
+        return json.loads(printed.splitlines()[-1] if is_stream else printed)
 
     def status(self) -> dict[str, Any]:
         """Return what ``runbook status`` says about the newest run."""

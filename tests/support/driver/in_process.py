@@ -3,15 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 
 from click.testing import CliRunner
 
 from runbook.cli.main import cli
-from tests.support.driver.base import TypedCommand
+from tests.support.driver.base import Driver, TypedCommand
 
 
 def invoke(*args: str | Path, env: Mapping[str, str] | None = None) -> TypedCommand:
     """Run ``runbook ARGS``, with these additional variables."""
     done = CliRunner().invoke(cli, list(map(str, args)), prog_name="runbook", env=env)
     return TypedCommand(args, done.exit_code, done.stdout, done.stderr)
+
+
+@dataclass
+class InProcessDriver(Driver):
+    """For commands that need no host, or whose hosts the test replaces itself."""
+
+    home: Path
+
+    def execute(self, *args: str | Path) -> TypedCommand:
+        return invoke(*args, env={"RUNBOOK_STATE_DIR": str(self.home / "state"), "NO_COLOR": "1"})
