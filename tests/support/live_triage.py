@@ -9,7 +9,7 @@ from runbook.discovery import init
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import run
 from runbook.triage.examine import TriageOptions
-from tests.support.init_responder import ALL, InitResponder
+from tests.support.driver.discovery import ALL, DiscoveryDriver
 
 BACKUP = SnapshotCandidate("s3://example-etcd-backups/prod-eu1/etcd-20260409-140000.db", revision=700)
 PLANS = Path("incidents/2026-04-09/prod-eu1/plans")
@@ -22,7 +22,7 @@ LOGIN = {
 @pytest.fixture
 def live(tmp_path, monkeypatch):
     """Return a triage that finds the given facts, and really writes its plans."""
-    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = DiscoveryDriver(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     responder.init(*ALL)
     (asked, seen, source), draft = calls[0], plan_from(*calls[0]).draft

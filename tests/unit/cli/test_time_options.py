@@ -13,12 +13,12 @@ from runbook.cli.fleet.report import report
 from runbook.drill.plan import drill_for_argument
 from runbook.model.times import parse_time
 from runbook.planfile.load import read
-from tests.support.init_responder import ALL, InitResponder
+from tests.support.driver.discovery import ALL, DiscoveryDriver
 
 
 def test_init_writes_the_time_that_an_age_means(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     before = datetime.now(UTC).replace(microsecond=0)
-    done = InitResponder(tmp_path, monkeypatch).init(*ALL, "--snapshot", "member://freshest?until=10m ago")
+    done = DiscoveryDriver(tmp_path, monkeypatch).init(*ALL, "--snapshot", "member://freshest?until=10m ago")
     how = read(done.stdout.encode(), Path("plan.yaml"))[0].snapshot.recovery
     assert how
     assert before <= parse_time(how.until) + timedelta(minutes=10) <= datetime.now(UTC)

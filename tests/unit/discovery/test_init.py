@@ -26,20 +26,20 @@ from runbook.model.plan import Ssh, StoreLocation
 from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
-from tests.support import init_responder
 from tests.support.cron_backups import write
 from tests.support.discovered_hosts import Machines, cluster
+from tests.support.driver import discovery
+from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB
-from tests.support.init_responder import ALL, InitResponder
 from tests.support.patching import everywhere
 from tests.support.store import PUBLIC, FilledStore
 
-responder = init_responder.responder
+responder = discovery.responder
 
 
-def test_the_plan_is_printed_and_nothing_else(responder: InitResponder) -> None:
+def test_the_plan_is_printed_and_nothing_else(responder: DiscoveryDriver) -> None:
     done = responder.init(*ALL, "--snapshot", "etcd.db")
     plan, warnings = planfile.read(done.stdout.encode(), Path("plan.yaml"))
     assert not warnings
@@ -53,7 +53,7 @@ def test_the_plan_is_printed_and_nothing_else(responder: InitResponder) -> None:
     assert "warning" not in done.stderr
 
 
-def test_an_editor_finds_the_schema(responder: InitResponder) -> None:
+def test_an_editor_finds_the_schema(responder: DiscoveryDriver) -> None:
     text = responder.init(*ALL, "--snapshot", "etcd.db").stdout
     modeline, advice = text.splitlines()[:2]
     command, _, file = advice.partition(": runbook ")[2].partition(" > ")
@@ -62,20 +62,20 @@ def test_an_editor_finds_the_schema(responder: InitResponder) -> None:
     assert json.loads(schema)["properties"]["kind"]["const"] == "EtcdRestore"
 
 
-def test_init_writes_a_backup_plan_and_refuses_a_snapshot_for_it(responder: InitResponder) -> None:
+def test_init_writes_a_backup_plan_and_refuses_a_snapshot_for_it(responder: DiscoveryDriver) -> None:
     done = responder.init(*ALL, "--kind", "backup", "-o", "backup.yaml")
     backup, _ = planfile.load_backup(responder.home / "backup.yaml")
     assert [node.name for node in backup.hosts.nodes] == ["m1", "m2", "m3"]
     assert backup.schedule.etcd_image
     assert backup.hosts.nodes[0].ssh.identity_file == responder.key
     assert "runbook snapshot save backup.yaml" in done.stdout
-    assert "snapshot.from" not in done.output, "that is a key of restore plans"
+    assert "snapshot.from" not in done.stdout + done.stderr, "that is a key of restore plans"
     refused = responder.init(*ALL, "--kind", "backup", "--snapshot", "etcd.db", code=2)
     assert "options-exclude-each-other" in refused.stderr
     assert "--snapshot" not in refused.stderr.partition("Type next:")[2]
 
 
-def test_tools_for_the_hosts(responder: InitResponder) -> None:
+def test_tools_for_the_hosts(responder: DiscoveryDriver) -> None:
     refused = responder.init(*ALL, "--snapshot", "etcd.db", "--tools", "bin", code=2)
     golden(refused.stderr)
     (responder.home / "bin").mkdir()
@@ -85,7 +85,7 @@ def test_tools_for_the_hosts(responder: InitResponder) -> None:
     assert str(plan.tools.upload) == str(responder.home / "bin")
 
 
-def test_the_usual_known_hosts_need_not_be_named(responder: InitResponder) -> None:
+def test_the_usual_known_hosts_need_not_be_named(responder: DiscoveryDriver) -> None:
     done = CliRunner().invoke(cli, ["init", *ALL, "--snapshot", "etcd.db"])
     assert done.exit_code == 0, done.output
     plan, _ = planfile.read(done.stdout.encode(), Path("plan.yaml"))
@@ -93,7 +93,7 @@ def test_the_usual_known_hosts_need_not_be_named(responder: InitResponder) -> No
 
 
 def test_the_configured_login_and_the_options_are_written_into_the_plan(
-    responder: InitResponder, monkeypatch: pytest.MonkeyPatch
+    responder: DiscoveryDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("HOME", str(responder.home))
     (responder.home / ".ssh").mkdir()
@@ -113,7 +113,7 @@ def test_the_configured_login_and_the_options_are_written_into_the_plan(
     assert "--connect-timeout" in responder.init(*ALL, "--connect-timeout", "60", code=2).stderr
 
 
-def test_the_plan_goes_to_a_file_once(responder: InitResponder) -> None:
+def test_the_plan_goes_to_a_file_once(responder: DiscoveryDriver) -> None:
     done = responder.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml")
     assert planfile.load(responder.out).name == "kubernetes"
     assert "apiVersion" not in done.stdout
@@ -131,7 +131,7 @@ def test_the_plan_goes_to_a_file_once(responder: InitResponder) -> None:
 
 
 def test_a_file_that_comes_meanwhile_is_not_written_over(
-    responder: InitResponder, monkeypatch: pytest.MonkeyPatch
+    responder: DiscoveryDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     meanwhile = responder.connect
 
@@ -147,7 +147,7 @@ def test_a_file_that_comes_meanwhile_is_not_written_over(
     assert responder.out.read_text() == "another's"
 
 
-def test_a_plan_that_cannot_be_written_is_printed(responder: InitResponder, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_plan_that_cannot_be_written_is_printed(responder: DiscoveryDriver, monkeypatch: pytest.MonkeyPatch) -> None:
     def full(*_: object, **__: object) -> None:
         raise OSError(28, "No space left on device")
 
@@ -160,7 +160,7 @@ def test_a_plan_that_cannot_be_written_is_printed(responder: InitResponder, monk
 
 
 def test_a_directory_that_may_not_be_written_is_told_before_a_host_is_asked(
-    responder: InitResponder, monkeypatch: pytest.MonkeyPatch
+    responder: DiscoveryDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     access = os.access  # root may write everywhere
     monkeypatch.setattr("os.access", lambda path, mode: Path(path) != responder.home and access(path, mode))
@@ -171,12 +171,12 @@ def test_a_directory_that_may_not_be_written_is_told_before_a_host_is_asked(
     assert responder.asked == []
 
 
-def test_a_strange_file_name_stays_in_its_comment(responder: InitResponder) -> None:
+def test_a_strange_file_name_stays_in_its_comment(responder: DiscoveryDriver) -> None:
     responder.init(*ALL, "-o", "a\nb: c.yaml")
     assert planfile.load(Path("a\nb: c.yaml")).name == "kubernetes"
 
 
-def test_json_has_plan_and_warnings(responder: InitResponder) -> None:
+def test_json_has_plan_and_warnings(responder: DiscoveryDriver) -> None:
     done = responder.init(*ALL[:4], "--output", "json")
     document = json.loads(done.stdout)
     assert document["plan"] == yaml.safe_load(document["text"])
@@ -187,13 +187,13 @@ def test_json_has_plan_and_warnings(responder: InitResponder) -> None:
     golden(*document["warnings"])
 
 
-def test_a_refusal_is_printed_as_json_with_its_exit_code(responder: InitResponder) -> None:
+def test_a_refusal_is_printed_as_json_with_its_exit_code(responder: DiscoveryDriver) -> None:
     done = responder.init("--host", "10.0.1.99", "--output", "json", code=3)
     assert json.loads(done.stdout)["exit_code"] == 3
 
 
 @pytest.mark.parametrize("option", [("--snapshot", "etcd.db"), ("--kind", "backup")])
-def test_a_member_that_is_missing_is_the_next_command(responder: InitResponder, option: tuple[str, str]) -> None:
+def test_a_member_that_is_missing_is_the_next_command(responder: DiscoveryDriver, option: tuple[str, str]) -> None:
     done = responder.init(*ALL[:4], *option, "-o", "plan.yaml")
     first = next_steps(done.stdout)[0].command
     assert first.startswith("runbook init --host root@10.0.1.10 --host root@10.0.1.11 --host root@10.0.1.12")
@@ -201,7 +201,7 @@ def test_a_member_that_is_missing_is_the_next_command(responder: InitResponder, 
     assert ("DANGER" in done.stderr) == ("--snapshot" in option)
 
 
-def test_a_dead_host_may_be_left_out(responder: InitResponder) -> None:
+def test_a_dead_host_may_be_left_out(responder: DiscoveryDriver) -> None:
     responder.machines[2].up = False
     for m in responder.machines:
         m.living = ("m1", "m2")
@@ -219,7 +219,7 @@ def test_a_dead_host_may_be_left_out(responder: InitResponder) -> None:
     assert "--without" not in told, "a run goes on without a minority only"
 
 
-def test_without_a_snapshot_the_placeholder_is_valid_and_told(responder: InitResponder) -> None:
+def test_without_a_snapshot_the_placeholder_is_valid_and_told(responder: DiscoveryDriver) -> None:
     responder.machines[1].backups = "file 1775743200 12582912 /opt/backup/etcd.db\n"
     done = responder.init(*ALL, "-o", "plan.yaml")
     assert "host://m2/opt/backup/etcd.db" in done.stderr
@@ -229,7 +229,7 @@ def test_without_a_snapshot_the_placeholder_is_valid_and_told(responder: InitRes
 
 
 @pytest.mark.parametrize("node", ["m2", "10.0.1.11"])
-def test_a_snapshot_on_a_host_by_its_member_or_its_address(responder: InitResponder, node: str) -> None:
+def test_a_snapshot_on_a_host_by_its_member_or_its_address(responder: DiscoveryDriver, node: str) -> None:
     responder.machines[1].dead = 5000
     responder.machines[1].lies = {"/opt/backup/etcd.db": "0 0 600 root root 483360 regular file"}
     done = responder.init(*ALL, "--snapshot", f"host://{node}/opt/backup/etcd.db")
@@ -251,7 +251,7 @@ def test_a_snapshot_on_a_host_by_its_member_or_its_address(responder: InitRespon
         ("0 0 600 root root 0 regular empty file", "/nosuch"),
     ],
 )
-def test_a_snapshot_that_is_not_on_that_host(responder: InitResponder, stat: str, folder: str) -> None:
+def test_a_snapshot_that_is_not_on_that_host(responder: DiscoveryDriver, stat: str, folder: str) -> None:
     """No plan is written for it: the restore would only say the same, later."""
     responder.machines[0].lies = {"/nosuch/x.db": stat}
     responder.machines[1].backups = "file 1775743200 12582912 /opt/backup/etcd.db\n"
@@ -272,7 +272,9 @@ def test_a_snapshot_that_is_not_on_that_host(responder: InitResponder, stat: str
         ("etcd.7z", "377abcaf271c0004", "", "/opt/FILE"),
     ],
 )
-def test_a_packed_snapshot_on_a_host(responder: InitResponder, name: str, first: str, command: str, then: str) -> None:
+def test_a_packed_snapshot_on_a_host(
+    responder: DiscoveryDriver, name: str, first: str, command: str, then: str
+) -> None:
     """The backup is good: it is said how it is unpacked, and what to type then."""
     responder.machines[0].lies = {f"/opt/{name}": "0 0 600 root root 48360 regular file"}
     responder.machines[0].kind = f"magic 00000000\nfirst {first}\ntar 0000000000\nbinary 1"
@@ -296,7 +298,7 @@ def test_a_packed_snapshot_on_a_host(responder: InitResponder, name: str, first:
     ],
 )
 def test_a_compressed_backup_of_a_cron_script_on_a_host_is_accepted(
-    responder: InitResponder, path: str, kind: str, url: str
+    responder: DiscoveryDriver, path: str, kind: str, url: str
 ) -> None:
     write(responder.home / "m1/opt", dict.fromkeys(["etcd.db", "etcd.db.gz"], gzip.compress(DB.read_bytes())))
     responder.machines[0].lies = {path: f"0 0 600 root root 4096 {kind}"}
@@ -311,26 +313,26 @@ def test_a_compressed_backup_of_a_cron_script_on_a_host_is_accepted(
     "word",
     ["none.db", "key", "bad/a.db.gz", "bad", "member://m1", "a?until=5", "host://m9/a.db", "host://m1/a/b.gz", "x://y"],
 )
-def test_triage_goes_on_without_a_bad_snapshot(responder: InitResponder, word: str) -> None:
+def test_triage_goes_on_without_a_bad_snapshot(responder: DiscoveryDriver, word: str) -> None:
     write(responder.home, {"bad/a.db.gz": gzip.compress(DB.read_bytes())[:-50]})
     seen, source = ask_hosts(InitRequest(tuple(ALL[1::2]), Ssh(), word, verb="triage"))
     assert (len(seen), source.url, word in source.damage) == (3, "", True)
 
 
-def test_a_file_on_a_host_that_is_no_snapshot(responder: InitResponder) -> None:
+def test_a_file_on_a_host_that_is_no_snapshot(responder: DiscoveryDriver) -> None:
     responder.machines[0].lies = {"/opt/x.db": "0 0 600 root root 48360 regular file"}
     responder.machines[0].kind = "magic 61626364\nfirst 6162636465666768\ntar 6161616161\nbinary 0"
     done = responder.init(*ALL, "--snapshot", "host://m1/opt/x.db", code=3)
     golden(done.stderr)
 
 
-def test_a_host_that_cannot_say_whether_the_snapshot_is_there(responder: InitResponder) -> None:
+def test_a_host_that_cannot_say_whether_the_snapshot_is_there(responder: DiscoveryDriver) -> None:
     responder.machines[0].lies = {"/mnt/x.db": "stat: Killed"}
     done = responder.init(*ALL, "--snapshot", "host://m1/mnt/x.db")
     golden(done.stderr)
 
 
-def test_a_raw_database_gets_a_warning_and_is_not_allowed_automatically(responder: InitResponder) -> None:
+def test_a_raw_database_gets_a_warning_and_is_not_allowed_automatically(responder: DiscoveryDriver) -> None:
     raw = responder.home / "db"
     raw.write_bytes(DB.read_bytes()[:-32])
     raw.chmod(0o600)
@@ -339,7 +341,7 @@ def test_a_raw_database_gets_a_warning_and_is_not_allowed_automatically(responde
     assert not planfile.read(done.stdout.encode(), Path("p"))[0].snapshot.allow_missing_trailer
 
 
-def test_a_snapshot_in_a_store(responder: InitResponder) -> None:
+def test_a_snapshot_in_a_store(responder: DiscoveryDriver) -> None:
     """Its sidecar tells the revision; which one is the latest changes, so that its sum is none for the plan."""
     shelf = FilledStore(responder.home / "store")
     told = shelf.put(recipients=(PUBLIC,), now=datetime.now(UTC), revision=4_000)
@@ -358,14 +360,14 @@ def test_a_snapshot_in_a_store(responder: InitResponder) -> None:
 
 
 @pytest.mark.parametrize("url", ["file:///no/store?latest=verified", "host://m2/opt/backup?latest=verified"])
-def test_a_store_that_says_nothing_keeps_nobody_from_a_plan(responder: InitResponder, url: str) -> None:
+def test_a_store_that_says_nothing_keeps_nobody_from_a_plan(responder: DiscoveryDriver, url: str) -> None:
     done = responder.init(*ALL, "--snapshot", url)
     assert planfile.read(done.stdout.encode(), Path("p"))[0].snapshot.source == url
     assert url in done.stderr
     golden(done.stderr)
 
 
-def test_the_snapshot_tells_its_members(responder: InitResponder) -> None:
+def test_the_snapshot_tells_its_members(responder: DiscoveryDriver) -> None:
     from runbook.discovery.snapshot_argument import RequestedSnapshot, read_snapshot
 
     members = read_snapshot(RequestedSnapshot(str(responder.home / "etcd.db"))).members
@@ -373,7 +375,7 @@ def test_the_snapshot_tells_its_members(responder: InitResponder) -> None:
     assert all(w.name and w.peer_urls for w in members)
 
 
-def test_each_host_may_have_its_own_user_and_port(responder: InitResponder) -> None:
+def test_each_host_may_have_its_own_user_and_port(responder: DiscoveryDriver) -> None:
     hosts = ["--host", "ops@10.0.1.10", "--host", "ops@10.0.1.11:2222", "--host", "10.0.1.12"]
     done = responder.init(*hosts, "--jump", "ann@bastion:22")
     nodes = planfile.read(done.stdout.encode(), Path("p"))[0].nodes
@@ -381,7 +383,7 @@ def test_each_host_may_have_its_own_user_and_port(responder: InitResponder) -> N
     assert {node.ssh.jump for node in nodes} == {"ann@bastion:22"}
 
 
-def test_a_host_that_stands_there_twice_is_refused(responder: InitResponder) -> None:
+def test_a_host_that_stands_there_twice_is_refused(responder: DiscoveryDriver) -> None:
     """No word of the command line is left out silently: one of the two may be a typing error for another host."""
     done = responder.init(*ALL, "--host", "ops@10.0.1.10", code=2)
     assert responder.asked == []
@@ -389,7 +391,7 @@ def test_a_host_that_stands_there_twice_is_refused(responder: InitResponder) -> 
     assert "--host ops@10.0.1.10" not in done.stderr.partition("Type next:")[2]
 
 
-def test_two_names_of_one_machine_are_refused(responder: InitResponder) -> None:
+def test_two_names_of_one_machine_are_refused(responder: DiscoveryDriver) -> None:
     responder.machines[0].alias = "192.168.0.7"
     done = responder.init(*ALL, "--host", "root@192.168.0.7", code=2)
     golden(done.stderr)
@@ -398,7 +400,7 @@ def test_two_names_of_one_machine_are_refused(responder: InitResponder) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("shared", ["machine-id", "host-key", "boot", "machine-id host-key boot"])
-def test_hosts_cloned_from_one_template_are_hosts_of_their_own(responder: InitResponder, shared: str) -> None:
+def test_hosts_cloned_from_one_template_are_hosts_of_their_own(responder: DiscoveryDriver, shared: str) -> None:
     """Names and addresses tell them apart; what they share that each should have for itself is a warning."""
     for machine in responder.machines:
         machine.words |= dict.fromkeys(shared.split(), "the same")
@@ -410,7 +412,7 @@ def test_hosts_cloned_from_one_template_are_hosts_of_their_own(responder: InitRe
     golden(done.stderr)
 
 
-def test_a_member_name_that_is_invalid_in_a_plan_is_refused(responder: InitResponder) -> None:
+def test_a_member_name_that_is_invalid_in_a_plan_is_refused(responder: DiscoveryDriver) -> None:
     responder.machines[1].files = {
         k: (v or "").replace("--name=m2", "--name=m2=x,y") for k, v in responder.machines[1].files.items()
     }
@@ -424,7 +426,7 @@ def test_a_member_name_that_is_invalid_in_a_plan_is_refused(responder: InitRespo
 
 @pytest.mark.parametrize("change", [("host: 10.0.1.11", "host: 10.0.1.99"), ("10.0.1.11:2380", "10.0.1.99:2380")])
 def test_a_plan_that_differs_from_the_answers_is_not_written(
-    responder: InitResponder, monkeypatch: pytest.MonkeyPatch, change: tuple[str, str]
+    responder: DiscoveryDriver, monkeypatch: pytest.MonkeyPatch, change: tuple[str, str]
 ) -> None:
     """The names alone do not make a node: another host or URL would restore another machine."""
     monkeypatch.setattr("runbook.discovery.init.render", lambda *given: render(*given).replace(*change))
@@ -433,7 +435,7 @@ def test_a_plan_that_differs_from_the_answers_is_not_written(
     assert not responder.out.exists()
 
 
-def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(responder: InitResponder) -> None:
+def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(responder: DiscoveryDriver) -> None:
     aside = base64.b64encode((responder.machines[0].files.pop("etcd.yaml") or "").encode()).decode()
     responder.machines[0].more = ["stray /root/aside/etcd.yaml", f"stray-text {aside}"]
     told = responder.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml").stdout
@@ -467,7 +469,7 @@ def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(responder: I
     ],
     ids=lambda args: " ".join(args[-2:]),
 )
-def test_bad_usage(responder: InitResponder, args: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_bad_usage(responder: DiscoveryDriver, args: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     (responder.home / "etcd.db.part").touch()
     (responder.home / "key.pub").write_text("ssh-ed25519 AAAA ann")
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
@@ -500,7 +502,7 @@ def test_bad_usage(responder: InitResponder, args: list[str], monkeypatch: pytes
     ],
 )
 def test_bad_usage_ends_with_what_it_means_and_what_to_type(
-    responder: InitResponder, args: list[str], next_: str
+    responder: DiscoveryDriver, args: list[str], next_: str
 ) -> None:
     files = [] if "--identity-file" in args else ["--identity-file", str(responder.key)]
     words = [w.replace("{home}", str(responder.home)) for w in args]
@@ -510,12 +512,12 @@ def test_bad_usage_ends_with_what_it_means_and_what_to_type(
     assert typed == next_.format(home=responder.home, all=" ".join(ALL))
 
 
-def test_a_host_is_required(responder: InitResponder) -> None:
+def test_a_host_is_required(responder: DiscoveryDriver) -> None:
     assert "Missing option '--host'" in responder.init(code=2).stderr  # click's words
 
 
 def test_a_public_key_may_have_its_other_half_in_an_agent(
-    responder: InitResponder, monkeypatch: pytest.MonkeyPatch
+    responder: DiscoveryDriver, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SSH_AUTH_SOCK", "/run/agent")
     responder.key = responder.home / "key.pub"
@@ -523,20 +525,20 @@ def test_a_public_key_may_have_its_other_half_in_an_agent(
     responder.init(*ALL, "--snapshot", "etcd.db")
 
 
-def test_a_snapshot_that_is_damaged_is_refused(responder: InitResponder) -> None:
+def test_a_snapshot_that_is_damaged_is_refused(responder: DiscoveryDriver) -> None:
     whole = DB.read_bytes()
     (responder.home / "etcd.db").write_bytes(whole[:5000] + b"!" + whole[5001:])
     golden(responder.init(*ALL, "--snapshot", "etcd.db", code=3).stderr)
 
 
-def test_no_host_answers(responder: InitResponder) -> None:
+def test_no_host_answers(responder: DiscoveryDriver) -> None:
     done = responder.init("--host", "10.0.1.99", code=3)
     golden(done.stderr)
     assert "Type next:" in done.stderr
     assert done.stdout == ""
 
 
-def test_no_host_answers_and_the_snapshot_is_on_one_of_them(responder: InitResponder) -> None:
+def test_no_host_answers_and_the_snapshot_is_on_one_of_them(responder: DiscoveryDriver) -> None:
     """Nobody knows then what they are called: that none answers is what is wrong."""
     snapshot = ("--snapshot", "host://m2/opt/etcd.db")
     for machine in responder.machines:
@@ -550,20 +552,20 @@ def test_no_host_answers_and_the_snapshot_is_on_one_of_them(responder: InitRespo
     golden(done.stderr)
 
 
-def test_a_problem_that_no_restore_cures_is_a_warning(responder: InitResponder) -> None:
+def test_a_problem_that_no_restore_cures_is_a_warning(responder: DiscoveryDriver) -> None:
     settings = "file /var/lib/kubelet/config.yaml\ntext a2luZDogWAo="  # kind: X
     responder.machines = cluster(m2={"surveyed": {"survey.KUBELET_SETTINGS": settings}})
     responder.init(*ALL, "--snapshot", "etcd.db", "-o", str(responder.out))
     assert "staticPodPath in /var/lib/kubelet/config.yaml on 10.0.1.11" in responder.out.read_text()
 
 
-def test_kubesprays_default_name_becomes_a_label(responder: InitResponder) -> None:
+def test_kubesprays_default_name_becomes_a_label(responder: DiscoveryDriver) -> None:
     for machine in responder.machines:
         machine.words["cluster"] = "cluster.local"
     assert planfile.read(responder.init(*ALL).stdout.encode(), Path("p"))[0].name == "cluster-local"
 
 
-def test_a_wait_for_the_hosts_is_not_silent(responder: InitResponder, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_wait_for_the_hosts_is_not_silent(responder: DiscoveryDriver, monkeypatch: pytest.MonkeyPatch) -> None:
     def connect_after_a_notice(targets: Sequence[Target], claim: Claim) -> Machines:
         assert is_telling.wait(10)
         return responder.connect(targets, claim)

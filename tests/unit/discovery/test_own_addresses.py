@@ -9,9 +9,9 @@ from runbook.hosts import this_machine
 from runbook.planfile import load as planfile
 from runbook.survey import virtual_ips
 from runbook.survey.collectors import machine
-from tests.support import init_responder
+from tests.support.driver import discovery
 
-responder = init_responder.responder
+responder = discovery.responder
 VIP = "10.0.1.100"
 POD = """apiVersion: v1
 kind: Pod

@@ -11,8 +11,8 @@ from runbook.base import age_keys, sshsig
 from runbook.model.plan import StoreLocation
 from runbook.planfile import load as planfile
 from runbook.survey.facts.snapshot import SnapshotCandidate
+from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.support.errors import next_steps
-from tests.support.init_responder import ALL, InitResponder
 from tests.support.objects import run_command, run_for_json
 from tests.support.store import PUBLIC
 
@@ -25,7 +25,7 @@ def responder(tmp_path, monkeypatch):
     for name, value in variables.items():
         monkeypatch.setenv(f"AWS_{name}", value)
     monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
-    return InitResponder(tmp_path, monkeypatch)
+    return DiscoveryDriver(tmp_path, monkeypatch)
 
 
 def init(responder, *words, code=0):
@@ -52,7 +52,7 @@ def test_a_store_alone_is_enough_to_set_up_backups_and_drills(responder):
     drill, warnings = planfile.load_drill(Path(written["files"][-1]))
     assert (drill.store, drill.identity_file, drill.metrics, warnings) == (backup.store, key, backup.metrics, ())
     assert drill.signed_by == backup.signed_by != ()
-    everything = said.output + backup.text.decode() + json.dumps([written, texts, script])
+    everything = said.stdout + said.stderr + backup.text.decode() + json.dumps([written, texts, script])
     assert [word for word in (secret, "hunter2") if word in everything] == []
 
 

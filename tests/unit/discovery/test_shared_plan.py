@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 from runbook.cli.main import cli
 from runbook.planfile import load as planfile
-from tests.support.init_responder import ALL, InitResponder
+from tests.support.driver.discovery import ALL, DiscoveryDriver
 
 ENDPOINT = "http://127.0.0.1:9"
 
@@ -17,7 +17,7 @@ ENDPOINT = "http://127.0.0.1:9"
 @pytest.fixture
 def responder(tmp_path, monkeypatch):
     monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
-    return InitResponder(tmp_path, monkeypatch)
+    return DiscoveryDriver(tmp_path, monkeypatch)
 
 
 def write_backup_plan(responder, *words, hosts=ALL):

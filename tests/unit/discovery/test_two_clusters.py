@@ -12,8 +12,8 @@ from runbook.cli.main import cli
 from runbook.cluster import certificates
 from runbook.stores.cluster_names import distinct_name
 from runbook.view import units
+from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.support.healthy_cluster import certificate
-from tests.support.init_responder import ALL, InitResponder
 from tests.support.objects import run_for_json
 from tests.support.store import FilledStore
 
@@ -25,7 +25,7 @@ def responder(tmp_path, monkeypatch):
     monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
     monkeypatch.setattr(units, "SYSTEM_UNIT_DIRECTORY", tmp_path / "system")
     units.SYSTEM_UNIT_DIRECTORY.mkdir()
-    return InitResponder(tmp_path, monkeypatch)
+    return DiscoveryDriver(tmp_path, monkeypatch)
 
 
 def with_ca(responder, name):

@@ -9,7 +9,7 @@ import pytest
 from runbook.discovery import stored_nodes
 from runbook.planfile import load as planfile
 from tests.support.discovered_hosts import IPS, cluster
-from tests.support.init_responder import ALL, InitResponder
+from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.store import FilledStore
 from tests.support.waits import set_waits
@@ -33,7 +33,7 @@ def data(*workers, deleted=(), control_planes=IPS):
 @pytest.fixture
 def responder(tmp_path, monkeypatch):
     """A dead cluster whose members have lost their data."""
-    found = InitResponder(tmp_path, monkeypatch)
+    found = DiscoveryDriver(tmp_path, monkeypatch)
     found.machines = cluster(**{name: {"etcd": False, "api": False, "db": False} for name in IPS})
     return found
 

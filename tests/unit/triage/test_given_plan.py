@@ -33,8 +33,8 @@ from runbook.triage.examine import require_unlocked
 from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
 from runbook.triage.way import Way
+from tests.support.driver.discovery import DiscoveryDriver
 from tests.support.healthy_cluster import b64, certificate
-from tests.support.init_responder import InitResponder
 from tests.unit.triage.sketches import changed, cluster, decide, situation
 
 SIGNER = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
@@ -61,7 +61,7 @@ class Asked(BaseException):
 
 class Team:
     def __init__(self, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.responder = InitResponder(home, monkeypatch)
+        self.responder = DiscoveryDriver(home, monkeypatch)
         self.file = home / "git" / "team.yaml"
         self.file.parent.mkdir()
         self.out = home / "out"
@@ -280,7 +280,7 @@ def test_a_worker_that_has_become_a_control_plane_is_no_worker_any_more(team):
 def test_new_machines_refuse_a_plan_whose_source_was_on_the_old_ones(team):
     team.write(snapshot={"from": "host://m2/opt/etcd.db"})
     result = team.responder.init("--fresh-hosts", "--host", "10.0.1.10", "--snapshot", "git/team.yaml", code=2)
-    assert "host://m2/opt/etcd.db" in result.output
+    assert "host://m2/opt/etcd.db" in result.stderr
     assert not team.responder.asked
 
 

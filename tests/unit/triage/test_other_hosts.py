@@ -10,10 +10,10 @@ from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.triage.examine import TriageOptions
 from runbook.triage.other_hosts import HostFinder, HostLead
 from runbook.triage.run import run_triage
-from tests.support import init_responder
 from tests.support.discovered_hosts import Machines
+from tests.support.driver import discovery
 
-responder = init_responder.responder
+responder = discovery.responder
 FIRST = "ops@10.0.1.10:2222"
 ALL = {FIRST, "ops@10.0.1.11:2222", "ops@10.0.1.12:2222"}
 

@@ -16,12 +16,12 @@ from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage.choices import list_choices
 from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
-from tests.support.init_responder import ALL, InitResponder
+from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.unit.triage.sketches import DELETED, changed, cluster, decide, situation
 
 
 def test_a_plan_shows_that_triage_chose_its_source(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = DiscoveryDriver(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     assert not read(responder.init(*ALL).stdout.encode(), Path("plan.yaml"))[0].was_compared_with_disks
     (asked, seen, _), lost = calls[0], cluster("wiped wiped wiped", snapshot=SnapshotCandidate("file:///srv/etcd.db"))
@@ -36,7 +36,7 @@ def test_a_plan_shows_that_triage_chose_its_source(tmp_path: Path, monkeypatch: 
 def test_a_restore_starts_stopped_kubelets_but_a_living_cluster_tries_them_first(
     states: str, starts: bool, prepared: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = DiscoveryDriver(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     responder.init(*ALL)
     cluster_facts = cluster(states, snapshot=SnapshotCandidate("file:///srv/etcd.db"))
@@ -50,7 +50,7 @@ def test_a_restore_starts_stopped_kubelets_but_a_living_cluster_tries_them_first
 @pytest.mark.parametrize("cure", [Cure.SURVIVOR, Cure.SNAPSHOT, Cure.POINT])
 @pytest.mark.parametrize("fault", [{"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}])
 def test_a_restore_that_would_be_refused_is_written_by_a_later_step(cure, fault, tmp_path, monkeypatch):
-    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = DiscoveryDriver(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     responder.init(*ALL)
     cluster_facts = cluster("waits stopped wiped", snapshot=SnapshotCandidate("file:///srv/etcd.db"), deletions=DELETED)
@@ -67,12 +67,12 @@ def test_a_restore_that_would_be_refused_is_written_by_a_later_step(cure, fault,
 
 
 def test_init_lets_a_restore_start_the_kubelets(tmp_path, monkeypatch):
-    text = InitResponder(tmp_path, monkeypatch).init(*ALL, "--start-kubelet").stdout
+    text = DiscoveryDriver(tmp_path, monkeypatch).init(*ALL, "--start-kubelet").stdout
     assert read(text.encode(), Path("plan.yaml"))[0].start_kubelet
 
 
 def test_the_objects_can_be_extracted_before_the_hosts_are_prepared(tmp_path, monkeypatch):
-    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = DiscoveryDriver(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     responder.init(*ALL)
     cluster_facts = cluster("up up stopped", deletions=DELETED)
@@ -84,7 +84,7 @@ def test_the_objects_can_be_extracted_before_the_hosts_are_prepared(tmp_path, mo
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", [{}, {"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}])
 def test_no_plan_of_a_dispute_starts_the_stopped_side(fault, tmp_path, monkeypatch):
-    responder, calls, plan_from = InitResponder(tmp_path, monkeypatch), [], init.make_plan_from
+    responder, calls, plan_from = DiscoveryDriver(tmp_path, monkeypatch), [], init.make_plan_from
     monkeypatch.setattr(init, "make_plan_from", lambda *given: calls.append(given) or plan_from(*given))
     responder.init(*ALL)
     cluster_facts = cluster("up stopped stopped", dispute="two histories", histories=(("m1",), ("m2", "m3")))

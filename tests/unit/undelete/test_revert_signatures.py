@@ -19,7 +19,7 @@ from runbook.planfile import load as planfile
 from runbook.runs.directory import state_dir
 from runbook.undelete.cluster_objects import undelete_entries
 from tests.support.deleted_shop import make_object
-from tests.support.init_responder import ALL, InitResponder
+from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.support.shipped_logs import History
 
 OPEN_HISTORY = DeletionSources.open_history
@@ -39,7 +39,7 @@ def history(tmp_path, monkeypatch, world):
     monkeypatch.setattr(DeletionSources, "open_history", open_history)
     (tmp_path / "backups").mkdir()
     history = History(tmp_path / "backups")
-    InitResponder(tmp_path, monkeypatch).init(*ALL, "-o", "restore.yaml")
+    DiscoveryDriver(tmp_path, monkeypatch).init(*ALL, "-o", "restore.yaml")
     plan = yaml.safe_load(Path("restore.yaml").read_text())
     identity_file = str(history.home / "age")
     plan["spec"]["snapshot"] = {"from": f"{history.shelf.url}?latest", "identityFile": identity_file, **history.signed}

@@ -1,4 +1,4 @@
-"""Type `runbook init` against fake hosts."""
+"""The driver's back end for `init` and `triage`, on machines that only answer questions."""
 
 from __future__ import annotations
 
@@ -7,16 +7,15 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-import click.testing
 import pytest
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.hosts.upload import SourceError
 from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.stores.files import LocalStore
 from tests.support.discovered_hosts import Machine, Machines, cluster
+from tests.support.driver.base import TypedCommand
+from tests.support.driver.in_process import InProcessDriver
 from tests.support.healthy_cluster import DB
 from tests.support.patching import everywhere
 
@@ -40,11 +39,11 @@ class Disk:
         pass
 
 
-class InitResponder:
-    """A responder: machines that answer, files, and what was asked."""
+class DiscoveryDriver(InProcessDriver):
+    """A person without a plan. ``machines`` answer, ``files`` are on their disks, and ``asked`` are the hosts."""
 
     def __init__(self, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.home = home
+        super().__init__(home)
         self.machines = cluster()
         self.asked: list[Target] = []
         self.files: dict[tuple[str, str], bytes] = {}
@@ -71,13 +70,11 @@ class InitResponder:
         by_host = {address: m for m in self.machines for address in (m.ip, m.alias)}
         return Machines({t.name: by_host.get(t.node.host, Machine("x", up=False)) for t in targets})
 
-    def init(self, *args: str, code: int = 0) -> click.testing.Result:
+    def init(self, *args: str, code: int = 0) -> TypedCommand:
         files = ["--identity-file", str(self.key), "--known-hosts-file", str(self.known)]
-        done = CliRunner().invoke(cli, ["init", *args, *files])
-        assert done.exit_code == code, done.output
-        return done
+        return self.runbook("init", *args, *files, code=code)
 
 
 @pytest.fixture
-def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> InitResponder:
-    return InitResponder(tmp_path, monkeypatch)
+def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> DiscoveryDriver:
+    return DiscoveryDriver(tmp_path, monkeypatch)
