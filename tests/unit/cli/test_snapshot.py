@@ -22,6 +22,7 @@ from runbook.base.text import rfc3339
 from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SUFFIX, Sidecar
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
+from tests.support.driver.process import ProcessDriver
 from tests.support.golden import golden
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.steady import lines_with
@@ -33,11 +34,12 @@ KEY = str(IDENTITY.to_public())
 GOOD = snapshot(keyspace([(n, b"/registry/pods/default/p%d" % n, os.urandom(300)) for n in range(1, 400)]))
 
 
-class BackupResponder:
+class StoreKeeper(ProcessDriver):
     """A directory with a store, a backup plan and an identity in it."""
 
     def __init__(self, home: Path) -> None:
         self.home, self.store = home, LocalStore(home / "store")
+        self.directory = home
         self.store.path.mkdir(mode=0o700)
         (home / "identity.txt").write_text(f"{IDENTITY}\n")
         self.plan = home / "a plan.yaml"
@@ -53,24 +55,9 @@ class BackupResponder:
         at = datetime.now(UTC) - timedelta(days=days)
         return upload_snapshot(self.store, [data], SnapshotMetadata(cluster, at, revision, {"pods": 399}), [KEY])
 
-    def popen(self, *words: object) -> subprocess.Popen[str]:
-        env = {**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state"), "TMPDIR": str(self.home)}
-        env |= {"RUNBOOK_AGE_IDENTITY": str(self.home / "identity.txt")}
-        argv = [sys.executable, "-m", "runbook", "snapshot", *map(str, words)]
-        pipe = subprocess.PIPE
-        return subprocess.Popen(
-            argv, env=env, text=True, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe, cwd=self.home
-        )
-
-    def type(self, *words: object, code: int = 0) -> subprocess.CompletedProcess[str]:
-        process = self.popen(*words)
-        out, err = process.communicate(timeout=120)
-        assert process.returncode == code, f"{words}: exit {process.returncode}\n{out}\n{err}"
-        return subprocess.CompletedProcess([str(w) for w in words], code, out, err)
-
-    def json(self, *words: object) -> dict[str, Any]:
-        found: dict[str, Any] = json.loads(self.type(*words, "--output", "json").stdout)
-        return found
+    def environment(self) -> dict[str, str]:
+        own = {"TMPDIR": str(self.home), "RUNBOOK_AGE_IDENTITY": str(self.home / "identity.txt")}
+        return super().environment() | own
 
     def left(self) -> list[str]:
         known = {"store", "identity.txt", self.plan.name, "state"}
@@ -78,8 +65,8 @@ class BackupResponder:
 
 
 @pytest.fixture
-def responder(tmp_path: Path) -> BackupResponder:
-    return BackupResponder(tmp_path)
+def responder(tmp_path: Path) -> StoreKeeper:
+    return StoreKeeper(tmp_path)
 
 
 def damage(path: Path) -> None:
@@ -90,96 +77,98 @@ def damage(path: Path) -> None:
 
 @pytest.mark.parametrize("command", ["verify", "fetch"])
 def test_a_snapshot_found_damaged_is_no_longer_the_newest_and_displaces_no_good_one(
-    responder: BackupResponder, command: str
+    responder: StoreKeeper, command: str
 ) -> None:
     old, new = responder.put(days=2), responder.put()
     damage(responder.store.path / new.name)
-    assert responder.json("list", responder.plan)["newest"] == new.name
-    responder.type(command, f"{responder.store.url}/{new.name}", code=3)
-    listed = responder.json("list", responder.plan)
+    assert responder.document("snapshot", "list", responder.plan)["newest"] == new.name
+    responder.runbook("snapshot", command, f"{responder.store.url}/{new.name}", code=3)
+    listed = responder.document("snapshot", "list", responder.plan)
     assert listed["newest"] == old.name
     assert [s["good"] for s in listed["snapshots"]] == [True, False]
     responder.write(keep={"last": 1, "daily": 0, "weekly": 0, "monthly": 0})
-    pruned = responder.json("prune", responder.plan, "--dry-run")
+    pruned = responder.document("snapshot", "prune", responder.plan, "--dry-run")
     assert old.name in [v["name"] for v in pruned["kept"]]
-    assert responder.json("verify", f"{responder.store.url}?latest=verified")["name"] == old.name
+    assert responder.document("snapshot", "verify", f"{responder.store.url}?latest=verified")["name"] == old.name
 
 
 @pytest.mark.parametrize(("last", "hours"), [(1, 0), (2, 2)], ids=["the only one", "an old mark"])
-def test_prune_does_not_leave_only_damaged_snapshots(responder: BackupResponder, last: int, hours: int) -> None:
+def test_prune_does_not_leave_only_damaged_snapshots(responder: StoreKeeper, last: int, hours: int) -> None:
     old, newer = responder.put(days=5), [responder.put(days=days) for days in range(last)]
     for sidecar in newer:
         damage(responder.store.path / sidecar.name)
         aged = replace(sidecar, verified=rfc3339(datetime.now(UTC) - timedelta(hours=hours)))
         responder.store.write(sidecar.name + SUFFIX, [aged.to_json().encode()], overwrite=True)
     responder.write(keep={"last": last, "daily": 0, "weekly": 0, "monthly": 0})
-    progress, _, error = responder.type("prune", responder.plan, "--yes", code=3).stderr.partition("Error: ")
+    progress, _, error = responder.runbook("snapshot", "prune", responder.plan, "--yes", code=3).stderr.partition(
+        "Error: "
+    )
     assert newer[0].name in progress
     assert newer[0].name in error
-    assert responder.json("list", responder.plan)["newest"] != newer[0].name
-    assert responder.json("prune", responder.plan, "--yes")["removed"] == []
+    assert responder.document("snapshot", "list", responder.plan)["newest"] != newer[0].name
+    assert responder.document("snapshot", "prune", responder.plan, "--yes")["removed"] == []
     for _ in range(last):
         responder.put()
-    assert old.name in responder.json("prune", responder.plan, "--yes")["removed"]
+    assert old.name in responder.document("snapshot", "prune", responder.plan, "--yes")["removed"]
 
 
-def test_a_bad_destination_is_not_blamed_on_the_snapshot(responder: BackupResponder) -> None:
+def test_a_bad_destination_is_not_blamed_on_the_snapshot(responder: StoreKeeper) -> None:
     told = responder.put()
-    done = responder.type("fetch", responder.store.url, "-o", "missing/etcd.db", "--output=json", code=2)
+    done = responder.runbook("snapshot", "fetch", responder.store.url, "-o", "missing/etcd.db", "--output=json", code=2)
     assert json.loads(done.stdout)["reference"] == "file-unwritable"
     assert "cannot write missing/etcd.db" in done.stderr
-    assert responder.json("list", responder.plan)["newest"] == told.name
+    assert responder.document("snapshot", "list", responder.plan)["newest"] == told.name
 
 
-def test_the_advice_for_a_stores_url_lists_that_store(responder: BackupResponder) -> None:
+def test_the_advice_for_a_stores_url_lists_that_store(responder: StoreKeeper) -> None:
     damage(responder.store.path / responder.put().name)
-    done = responder.type("verify", responder.store.url, "--output=json", code=3)
+    done = responder.runbook("snapshot", "verify", responder.store.url, "--output=json", code=3)
     assert json.loads(done.stdout)["next"] == [f"runbook snapshot list {responder.store.url}"]
 
 
-def test_a_wrong_key_says_nothing_of_the_snapshot(responder: BackupResponder) -> None:
+def test_a_wrong_key_says_nothing_of_the_snapshot(responder: StoreKeeper) -> None:
     told = responder.put()
     other = responder.home / "other.txt"
     other.write_text(f"{pyrage.x25519.Identity.generate()}\n")
-    done = responder.type("verify", f"{responder.store.url}/{told.name}", "--identity-file", other, code=3)
+    done = responder.runbook(
+        "snapshot", "verify", f"{responder.store.url}/{told.name}", "--identity-file", other, code=3
+    )
     other.unlink()
     golden(lines_with(done.stderr, "Error: ").replace(told.name, "<NAME>").rpartition(": ")[0])
     assert "export RUNBOOK_AGE_IDENTITY=FILE" in done.stderr
-    assert responder.json("list", responder.plan)["newest"] == told.name
+    assert responder.document("snapshot", "list", responder.plan)["newest"] == told.name
 
 
-def test_verify_marks_an_unverified_snapshot_as_verified(responder: BackupResponder) -> None:
+def test_verify_marks_an_unverified_snapshot_as_verified(responder: StoreKeeper) -> None:
     told = responder.put()
     path = responder.store.path / (told.name + SUFFIX)
     path.write_text(json.dumps(json.loads(path.read_text()) | {"verified": ""}))
-    assert responder.json("list", responder.plan)["newest"] is None
-    responder.type("verify", f"{responder.store.url}/{told.name}")
-    assert responder.json("list", responder.plan)["newest"] == told.name
+    assert responder.document("snapshot", "list", responder.plan)["newest"] is None
+    responder.runbook("snapshot", "verify", f"{responder.store.url}/{told.name}")
+    assert responder.document("snapshot", "list", responder.plan)["newest"] == told.name
 
 
-def test_in_one_place_each_plan_has_its_own_newest(responder: BackupResponder) -> None:
+def test_in_one_place_each_plan_has_its_own_newest(responder: StoreKeeper) -> None:
     mine, other = responder.put(days=30), responder.put(cluster="prod-eu1")
-    listed = responder.json("list", responder.plan)
+    listed = responder.document("snapshot", "list", responder.plan)
     assert listed["newest"] == mine.name
     golden(*listed["warnings"])
     assert other.name in [s["name"] for s in listed["snapshots"]]
-    proof = responder.json("verify", f"{responder.store.url}?latest=verified", "--plan", responder.plan)
+    proof = responder.document("snapshot", "verify", f"{responder.store.url}?latest=verified", "--plan", responder.plan)
     assert proof["name"] == mine.name
-    refused = responder.type("verify", f"{responder.store.url}?latest=verified", code=3)
+    refused = responder.runbook("snapshot", "verify", f"{responder.store.url}?latest=verified", code=3)
     assert re.search(r" 2 \w+: prod, prod-eu1", refused.stderr)
 
 
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM, signal.SIGHUP, signal.SIGINT])
-def test_an_interrupted_fetch_leaves_no_part_of_the_plain_snapshot(
-    responder: BackupResponder, how: signal.Signals
-) -> None:
+def test_an_interrupted_fetch_leaves_no_part_of_the_plain_snapshot(responder: StoreKeeper, how: signal.Signals) -> None:
     """The store is a pipe's end, so that it stops half-way."""
     told = responder.put()
     path = responder.store.path / told.name
     data = path.read_bytes()
     path.unlink()
     os.mkfifo(path)
-    process = responder.popen("fetch", f"{responder.store.url}/{told.name}")
+    process = responder.popen("snapshot", "fetch", f"{responder.store.url}/{told.name}")
     with path.open("wb") as end:
         end.write(data[: len(data) // 2])
         end.flush()
@@ -193,21 +182,21 @@ def test_an_interrupted_fetch_leaves_no_part_of_the_plain_snapshot(
     assert responder.left() == []
 
 
-def test_a_fetched_snapshot_gets_its_file_name_only_once_it_is_complete(responder: BackupResponder) -> None:
+def test_a_fetched_snapshot_gets_its_file_name_only_once_it_is_complete(responder: StoreKeeper) -> None:
     told = responder.put()
-    done = responder.json("fetch", f"{responder.store.url}/{told.name}")
+    done = responder.document("snapshot", "fetch", f"{responder.store.url}/{told.name}")
     plain = responder.home / told.name.removesuffix(".zst.age")
     assert done["file"] == plain.name
     assert plain.read_bytes() == GOOD
     assert plain.stat().st_mode & 0o777 == 0o600
-    responder.type("fetch", f"{responder.store.url}/{told.name}", code=2)
+    responder.runbook("snapshot", "fetch", f"{responder.store.url}/{told.name}", code=2)
     plain.unlink()
     damage(responder.store.path / told.name)
-    responder.type("fetch", f"{responder.store.url}/{told.name}", code=3)
+    responder.runbook("snapshot", "fetch", f"{responder.store.url}/{told.name}", code=3)
     assert responder.left() == []
 
 
-def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(responder: BackupResponder) -> None:
+def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(responder: StoreKeeper) -> None:
     told = responder.put()
     path = responder.store.path / (told.name + SUFFIX)
     path.write_text(json.dumps(json.loads(path.read_text()) | {"verified": "2026-01-01T00:00:00Z"}))
@@ -219,7 +208,7 @@ def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(responder: B
     else:
         pytest.skip("no immutable files on this file system")
     try:
-        done = responder.type("verify", f"{responder.store.url}/{told.name}")
+        done = responder.runbook("snapshot", "verify", f"{responder.store.url}/{told.name}")
     finally:
         subprocess.run(["chattr", "-i", str(path)], check=True)
     warning = next(line for line in done.stderr.splitlines() if told.name + SUFFIX in line).partition(told.name)[0]
@@ -236,7 +225,7 @@ def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(responder: B
     ],
     ids=["deep", "year-1", "binary", "unclosed"],
 )
-def test_one_odd_sidecar_ends_nothing(responder: BackupResponder, text: str) -> None:
+def test_one_odd_sidecar_ends_nothing(responder: StoreKeeper, text: str) -> None:
     good = responder.put()
     odd = responder.put(days=1)
     path = responder.store.path / (odd.name + SUFFIX)
@@ -244,19 +233,19 @@ def test_one_odd_sidecar_ends_nothing(responder: BackupResponder, text: str) -> 
         path.write_text(json.dumps(json.loads(path.read_text()) | json.loads(text)))
     else:
         path.write_text(text)
-    listed = responder.json("list", responder.plan)
+    listed = responder.document("snapshot", "list", responder.plan)
     assert listed["newest"] == good.name
     golden(next(s["why"] for s in listed["snapshots"] if s["name"] == odd.name).partition(":")[0])
-    responder.type("prune", responder.plan, "--dry-run")
-    assert responder.json("verify", f"{responder.store.url}?latest=verified")["name"] == good.name
+    responder.runbook("snapshot", "prune", responder.plan, "--dry-run")
+    assert responder.document("snapshot", "verify", f"{responder.store.url}?latest=verified")["name"] == good.name
 
 
-def test_a_cluster_s_name_in_a_sidecar_cannot_steer_a_terminal(responder: BackupResponder) -> None:
+def test_a_cluster_s_name_in_a_sidecar_cannot_steer_a_terminal(responder: StoreKeeper) -> None:
     told = responder.put()
     path = responder.store.path / (told.name + SUFFIX)
     path.write_text(json.dumps(json.loads(path.read_text()) | {"cluster": "\x1b[2Jx"}))
-    assert "\x1b" not in responder.type("list", responder.plan).stdout
-    assert responder.json("list", responder.plan)["newest"] is None
+    assert "\x1b" not in responder.runbook("snapshot", "list", responder.plan).stdout
+    assert responder.document("snapshot", "list", responder.plan)["newest"] is None
 
 
 @pytest.mark.parametrize(
@@ -269,18 +258,18 @@ def test_a_cluster_s_name_in_a_sidecar_cannot_steer_a_terminal(responder: Backup
         ("push", "PLAIN", "STORE", "--name", "prod", "--recipient", "AGE-SECRET-KEY-1SECRETKEY"),
     ],
 )
-def test_no_secret_that_was_mistyped_is_repeated(responder: BackupResponder, words: tuple[str, ...]) -> None:
+def test_no_secret_that_was_mistyped_is_repeated(responder: StoreKeeper, words: tuple[str, ...]) -> None:
     plain = responder.home / "state.db"
     plain.write_bytes(GOOD)
     given = [str(plain) if w == "PLAIN" else responder.store.url if w == "STORE" else w for w in words]
-    process = responder.popen(*given)
+    process = responder.popen("snapshot", *given)
     out, err = process.communicate(timeout=60)
     assert process.returncode in (2, 3)
     assert "SECRETKEY" not in out + err
     assert os.listdir(responder.store.path) == []
 
 
-def test_metrics_report_a_failure_if_the_store_cannot_be_opened(responder: BackupResponder) -> None:
+def test_metrics_report_a_failure_if_the_store_cannot_be_opened(responder: StoreKeeper) -> None:
     metrics = responder.home / "store" / "metrics"
     metrics.mkdir()
     responder.write(metrics=str(metrics), store={"url": "s3://bucket/x"})
@@ -298,34 +287,34 @@ def test_metrics_report_a_failure_if_the_store_cannot_be_opened(responder: Backu
     assert 'runbook_snapshot_last_run_success{cluster="prod"} 0\n' in text
 
 
-def test_a_path_in_an_advised_command_is_quoted(responder: BackupResponder) -> None:
+def test_a_path_in_an_advised_command_is_quoted(responder: StoreKeeper) -> None:
     responder.store.path.rmdir()
-    done = responder.type("save", responder.plan, code=3)
+    done = responder.runbook("snapshot", "save", responder.plan, code=3)
     assert f"runbook snapshot list '{responder.plan}'" in done.stderr
 
 
-def test_an_orphaned_sidecar_alone_is_asked_about_by_its_name(responder: BackupResponder) -> None:
+def test_an_orphaned_sidecar_alone_is_asked_about_by_its_name(responder: StoreKeeper) -> None:
     told = responder.put()
     kept = responder.put()
     (responder.store.path / told.name).unlink()
-    warned = responder.type("list", responder.plan).stderr
+    warned = responder.runbook("snapshot", "list", responder.plan).stderr
     assert told.name in warned
     golden(warned.replace(told.name, "<NAME>"))
-    responder.type("prune", responder.plan, code=2)
-    responder.type("prune", responder.plan, "--yes")
+    responder.runbook("snapshot", "prune", responder.plan, code=2)
+    responder.runbook("snapshot", "prune", responder.plan, "--yes")
     assert sorted(os.listdir(responder.store.path)) == [kept.name, kept.name + SUFFIX]
 
 
-def test_a_pushed_file_gets_no_guessed_versions_or_member(responder: BackupResponder) -> None:
+def test_a_pushed_file_gets_no_guessed_versions_or_member(responder: StoreKeeper) -> None:
     """The cluster version that stands in it (3.5.0) is not the version of the member's program (3.5.16)."""
-    made = responder.json("push", SAMPLE, responder.plan)
+    made = responder.document("snapshot", "push", SAMPLE, responder.plan)
     assert (made["etcd"], made["kubernetes"], made["member"]) == ("", "", "")
     assert (made["revision"], made["cluster"]) == (51, "prod")
 
 
-def test_a_push_tries_the_store_before_it_proves_a_file_that_may_be_large(responder: BackupResponder) -> None:
+def test_a_push_tries_the_store_before_it_proves_a_file_that_may_be_large(responder: StoreKeeper) -> None:
     responder.store.path.rmdir()
-    done = responder.type("push", SAMPLE, responder.plan, code=3)
+    done = responder.runbook("snapshot", "push", SAMPLE, responder.plan, code=3)
     assert f" -ld {responder.store.path}" in done.stderr
     golden(done.stderr.splitlines()[0])
     assert not responder.store.path.exists()
