@@ -36,9 +36,6 @@ class Typist(LabDriver):
     def says(self, *args):
         return self.runbook(*args).stdout
 
-    def data(self, *args):
-        return json.loads(self.says(*args, "--output", "json"))
-
     def at_lab(self, verb, *args):
         return self.says("lab", verb, "--name", self.lab.name, *args)
 
@@ -138,11 +135,11 @@ def the_restore(responder):
     responder.put("after", "the snapshot")
     revision = responder.revision("m1")
     assert "prices" in responder.says("history", *responder.login, "--deleted")
-    assert responder.data("triage", *responder.login, "-o", "ways")["members"][0]["data"] == "intact"
+    assert responder.document("triage", *responder.login, "-o", "ways")["members"][0]["data"] == "intact"
     responder.runbook("init", *responder.login, "--snapshot", responder.snapshot, "-o", responder.plan)
     responder.runbook("validate", responder.plan)
     assert "prices" in responder.runbook("snapshot", "diff", responder.snapshot, responder.plan, code=None).stdout
-    digest = responder.data("preview", responder.plan)["digest"]
+    digest = responder.document("preview", responder.plan)["digest"]
     responder.kill_at(("run", responder.plan, "--approve", digest), lambda line: line.get("step") == "SwapData")
     (responder.home / "state").rename(responder.home / "lost laptop")
     responder.runbook("adopt", *responder.login)

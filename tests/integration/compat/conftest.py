@@ -1,6 +1,6 @@
 import pytest
 
-from tests.integration.compat.responder import Responder
+from tests.integration.compat.release_driver import ReleaseDriver
 from tests.lab import systems
 from tests.lab.conftest import fresh_lab, lab, shared_lab  # noqa: F401 - fixtures
 
@@ -16,4 +16,4 @@ def _hosts_on_which_the_releases_work():
 @pytest.fixture
 def responder(lab, tmp_path):  # noqa: F811
     """A snapshot was taken, data was written since, and a plan lies ready."""
-    return Responder(lab, tmp_path)
+    return ReleaseDriver(lab, tmp_path)

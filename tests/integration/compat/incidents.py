@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from tests.integration.compat.responder import Responder
+from tests.integration.compat.release_driver import ReleaseDriver
 from tests.lab.addresses import move
 from tests.lab.repairkit import MANIFESTS, plan, restore_alone
 from tests.support.lab_shop import delete, open_shop
@@ -17,7 +17,7 @@ BEFORE_THE_DELETION = {"from": "member://freshest?until=before-delete:namespace/
 
 @dataclass(frozen=True)
 class Incident:
-    breaks: Callable[[Responder], object]
+    breaks: Callable[[ReleaseDriver], object]
     repair: tuple[dict[str, object], ...]
     nodes: int = 1
 

@@ -22,6 +22,7 @@ from runbook.stores.copying import boot_key
 from tests.integration.compat import fact_keys, options
 from tests.integration.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop
 from tests.integration.compat.own_steps import with_pause_at
+from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import (
     FIRST,
     RELEASES,
@@ -33,7 +34,6 @@ from tests.integration.compat.releases import (
     WITH_SPARE_KEYS,
     run,
 )
-from tests.integration.compat.responder import Responder
 from tests.lab import repairkit
 from tools import event_reference
 
@@ -231,7 +231,7 @@ def on_a_lab(release, home, **layout):
     home.mkdir(exist_ok=True)
     name = f"released-{release.version.replace('.', '-')}"
     try:
-        yield Responder(Lab.up(name, wait=180, **layout), home)
+        yield ReleaseDriver(Lab.up(name, wait=180, **layout), home)
     finally:
         Lab(name).down()
 

@@ -9,8 +9,8 @@ from runbook.cli.main import cli
 from runbook.lab import Lab
 from tests.integration.compat import options, shapes
 from tests.integration.compat.incidents import lose_the_shop
+from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import ANNOUNCED_OPTION_BREAKS, ANNOUNCED_OUTPUT_BREAKS, LAST, run
-from tests.integration.compat.responder import Responder
 from tests.lab.conftest import NAME
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(2400)]
@@ -92,12 +92,12 @@ def incident(at, release):
 
 @pytest.fixture(scope="module")
 def today(one_node, tmp_path_factory):
-    return incident(Responder(one_node, tmp_path_factory.mktemp("today")), None)
+    return incident(ReleaseDriver(one_node, tmp_path_factory.mktemp("today")), None)
 
 
 @pytest.mark.parametrize("release", [LAST], ids=str)
 def test_exit_codes_and_json_keys_hold(release, one_node, today, tmp_path):
-    released, broken = incident(Responder(one_node, tmp_path), release), []
+    released, broken = incident(ReleaseDriver(one_node, tmp_path), release), []
     (tmp_path / "outputs.json").write_text(json.dumps({"released": released, "today": today}))
     for name, (code, out) in released.items():
         broken += [f"{name}: the exit code was {code}, and is {today[name][0]}"] * (code != today[name][0])

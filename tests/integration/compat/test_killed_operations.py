@@ -2,8 +2,8 @@
 
 import pytest
 
+from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import WITH_REPAIRS
-from tests.integration.compat.responder import Responder
 from tests.lab.repairkit import LEFT, finish, members, plan, writing
 from tests.support.killed_release import FILES, assert_whole, certificate, kill_after
 
@@ -54,7 +54,7 @@ def test_a_killed_renewal_is_resumed_or_rolled_back(release, responder, way, ste
 
 @pytest.mark.parametrize("way", ["resume", "rollback"])
 def test_a_killed_restore_on_units_is_resumed_or_rolled_back(release, fresh_lab, tmp_path, way):
-    at = Responder(fresh_lab(units="all"), tmp_path)
+    at = ReleaseDriver(fresh_lab(units="all"), tmp_path)
     before = [at.sh(node.name, FILES) for node in at.lab.nodes]
     at.init(release, at.snapshot)
     kill_after(at, release, at.plan, "SwapData")
@@ -69,7 +69,7 @@ def test_a_killed_restore_on_units_is_resumed_or_rolled_back(release, fresh_lab,
 @pytest.fixture
 def emptied(release, fresh_lab, tmp_path, monkeypatch):
     """The release has stored a bundle, and written the plan for two empty hosts: one is not the bundle's own."""
-    at = Responder(fresh_lab(nodes=2), tmp_path)
+    at = ReleaseDriver(fresh_lab(nodes=2), tmp_path)
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(at.age_key))
     at.init(release, at.lose_machines(release), "--fresh-hosts")
     return at

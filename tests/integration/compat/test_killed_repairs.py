@@ -3,8 +3,8 @@
 import pytest
 
 from tests.integration.compat.incidents import BEFORE_THE_DELETION, FORMER, INCIDENTS, NEW_ADDRESS, lose_the_shop
+from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import WITH_FACTS
-from tests.integration.compat.responder import Responder
 from tests.lab.repairkit import LEFT, MANIFESTS, members
 from tests.support.driver.witness import takes_writes
 from tests.support.killed_release import FILES, assert_whole, certificate, kill_after
@@ -50,7 +50,7 @@ def finish(at):
 
 @pytest.mark.parametrize("name", INCIDENTS)
 def test_a_repair_is_rolled_back_and_a_second_one_is_resumed(release, name, fresh_lab, tmp_path):
-    at = Responder(fresh_lab(nodes=INCIDENTS[name].nodes), tmp_path)
+    at = ReleaseDriver(fresh_lab(nodes=INCIDENTS[name].nodes), tmp_path)
     plan = INCIDENTS[name].happen(at)
     before = [at.sh(node.name, FILES) for node in at.lab.nodes]
     kill_after(at, release, plan, HALF_WAY[name])
@@ -72,7 +72,7 @@ def test_a_repair_is_rolled_back_and_a_second_one_is_resumed(release, name, fres
 
 @pytest.mark.parametrize("kept", ["objects", "moment"])
 def test_after_a_compaction_a_run_is_resumed_from_the_releases_copy(release, kept, fresh_lab, tmp_path):
-    at = Responder(fresh_lab(nodes=1), tmp_path)
+    at = ReleaseDriver(fresh_lab(nodes=1), tmp_path)
     if kept == "objects":
         plan = INCIDENTS["undelete"].happen(at)
     else:

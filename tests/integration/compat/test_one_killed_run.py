@@ -9,8 +9,8 @@ import pytest
 from runbook.runs.directory import Run
 from tests.integration.compat.files import Laptop, host_copy
 from tests.integration.compat.record import SNAPSHOT
+from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import LAST, NoHistory
-from tests.integration.compat.responder import Responder
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 OVER_OTHER_DATA = ("--yes",)
@@ -20,14 +20,14 @@ OVER_OTHER_DATA = ("--yes",)
 def killed_now(up, home):
     """The release is installed from git, and killed in the swap on three nodes."""
     LAST.python()
-    at = Responder(up(nodes=3), home)
+    at = ReleaseDriver(up(nodes=3), home)
     at.killed(LAST, ("run", at.plan, "--yes"), {"event": "end", "step": "SwapData"})
     return at
 
 
 def killed_when_recorded(up, home):
     """The recorded files of its run are put on this machine and on one node. It was killed while preparing."""
-    at, laptop = Responder(up(nodes=1), home), Laptop(home)
+    at, laptop = ReleaseDriver(up(nodes=1), home), Laptop(home)
     store, key = laptop.store(LAST)
     disk = Path(f"/proc/{at.lab.host_pid('m1')}/root")
     at.runbook("snapshot", "fetch", f"file://{store}?latest=verified", *key, "-o", home / "fetched.db")

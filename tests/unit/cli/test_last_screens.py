@@ -40,8 +40,8 @@ LONG = "the kubelet does not answer on its own port, and its log has no line sin
 MANY = [Finding(f"Check{n}", "m2", Severity.WARNS, f"{n}: {LONG}", "read the kubelet's log") for n in range(12)]
 
 
-class Responder:
-    """A responder with a terminal of one size."""
+class ScreenReader:
+    """Shows what a driver's commands leave on a terminal of one size."""
 
     def __init__(self, responder: FakeDriver, size: tuple[int, int]) -> None:
         self.responder, self.size = responder, size
@@ -63,7 +63,7 @@ class Responder:
 
 
 @pytest.fixture(params=[(80, 24), (120, 40)], ids="{0[0]}x{0[1]}".format)
-def you(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Responder]:
+def you(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[ScreenReader]:
     """Paths and durations always have the same length, so that the text always wraps at the same words."""
     with tempfile.TemporaryDirectory(dir="/tmp") as home, monkeypatch.context() as patch:
         responder = FakeDriver(Path(home), patch)
@@ -72,7 +72,7 @@ def you(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iter
         patch.setenv("COLUMNS", str(request.param[0]))
         patch.setenv("LINES", str(request.param[1]))
         everywhere(patch, "runbook.base.text.duration", lambda _: "42 s")
-        yield Responder(responder, request.param)
+        yield ScreenReader(responder, request.param)
 
 
 def test_triage_comes_first_if_a_disk_may_have_newer_data(you):
@@ -161,7 +161,7 @@ def test_the_result_screen_shows_the_loss_and_the_finish_and_rollback_commands(y
     assert screen.endswith(f"\n  runbook rollback {run} --discard-writes\n$")
 
 
-def on_kubeadm(you: Responder) -> None:
+def on_kubeadm(you: ScreenReader) -> None:
     """The real checks' findings on a cluster with a load balancer, kube-proxy, a CNI, and an etcd with known bugs."""
 
     def change(n, command, healthy):

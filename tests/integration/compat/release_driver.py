@@ -29,7 +29,7 @@ entry_points(group="console_scripts")["runbook"].load()()
 """Starts a released program, and kills it as soon as a line is in its journal: a watcher would be late under load."""
 
 
-class Responder(Row):
+class ReleaseDriver(Row):
     def typed(self, argv, code):
         """Start any program with this state directory; fails if its exit code is another one."""
         env = {**os.environ, "RUNBOOK_STATE_DIR": str(self.home / "state"), "NO_COLOR": "1"}
