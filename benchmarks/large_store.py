@@ -20,7 +20,7 @@ from runbook.lab import Lab
 from runbook.members.followed import restoring
 from tests.support.driver.lab import LabDriver
 from tests.support.memory_store import MemoryStore
-from tests.support.mock_store import Answer, MockStore, Request, running_mock_store
+from tests.support.mock_store import MockStore, Request, StoreAnswer, running_mock_store
 
 DELAY = 0.03
 PAGE = 1000
@@ -37,7 +37,7 @@ def bucket(home: Path, count: int, *, with_log: bool) -> Iterator[MockStore]:
         if with_log and age % 6 == 0 and age <= 48:
             store.ship(sidecar, 0, sidecar.taken_at + timedelta(hours=6), sidecar.revision + 6)
 
-    def far_away(request: Request) -> Answer | None:
+    def far_away(request: Request) -> StoreAnswer | None:
         time.sleep(DELAY)
         if request.name:
             return None
@@ -45,7 +45,7 @@ def bucket(home: Path, count: int, *, with_log: bool) -> Iterator[MockStore]:
         rows = [ROW.format(name, len(store.files[name])) for name in list(store.files)[start : start + PAGE]]
         if start + PAGE < len(store.files):
             rows.append(f"<NextContinuationToken>{start + PAGE}</NextContinuationToken>")
-        return Answer(200, f"<ListBucketResult>{''.join(rows)}</ListBucketResult>")
+        return StoreAnswer(200, f"<ListBucketResult>{''.join(rows)}</ListBucketResult>")
 
     with pytest.MonkeyPatch.context() as patch, running_mock_store(patch, home) as mock:
         mock.files = store.files

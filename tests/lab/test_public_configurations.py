@@ -7,7 +7,7 @@ import pytest
 
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
-from tests.support.public_configurations import IP, Member, load
+from tests.support.public_configurations import IP, ConfiguredMember, load
 from tests.support.remedies import type_remedy
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
@@ -36,7 +36,7 @@ def test_a_restore_completes(name, fresh_lab, tmp_path):
     lab = fresh_lab(nodes=1, units="" if configuration.volumes else "etcd", wait=180)
     lab.fill(objects=5)
     responder = LabDriver(lab, tmp_path)
-    member = Member(lab, configuration)
+    member = ConfiguredMember(lab, configuration)
     member.install(responder.snapshot)
     member.enter_state()
 

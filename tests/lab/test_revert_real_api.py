@@ -16,7 +16,7 @@ from tests.cluster.real.api import unique
 from tests.lab.conftest import NAME
 from tests.lab.real_api import BUILT, kubectl, real_api
 from tests.lab.repairkit import on
-from tests.support.bad_sync import GOOD_PASSWORD, Team
+from tests.support.bad_sync import GOOD_PASSWORD, SyncedTeam
 from tests.support.driver.lab import LabDriver
 from tests.support.ledger import Ledger
 
@@ -41,8 +41,8 @@ def responder(cluster: Lab, tmp_path: Path) -> Iterator[LabDriver]:
 
 
 @pytest.fixture
-def team(cluster: Lab) -> Team:
-    return Team(partial(kubectl, cluster), unique("team")).open()
+def team(cluster: Lab) -> SyncedTeam:
+    return SyncedTeam(partial(kubectl, cluster), unique("team")).open()
 
 
 def run(responder: LabDriver, *words: str | Path, code: int = 0) -> str:
@@ -63,7 +63,7 @@ def list_not_back(responder: LabDriver) -> list[str]:
     return [name for line in responder.lines() for name in line.get("data", {}).get("not_back", ())]
 
 
-def test_a_bad_sync_is_reverted_and_later_work_is_kept(responder: LabDriver, team: Team) -> None:
+def test_a_bad_sync_is_reverted_and_later_work_is_kept(responder: LabDriver, team: SyncedTeam) -> None:
     ledger = Ledger(team.kubectl, unique("ledger")).open()
     good, good_ledger, before = team.read_state(), ledger.state(), read_revision(responder)
     team.sync("bad", with_extras=True)
@@ -104,7 +104,9 @@ def test_a_bad_sync_is_reverted_and_later_work_is_kept(responder: LabDriver, tea
     assert not list((responder.home / "state/deleted").glob("*.sealed"))
 
 
-def test_a_rollback_does_not_delete_a_created_object_that_somebody_has_edited(responder: LabDriver, team: Team) -> None:
+def test_a_rollback_does_not_delete_a_created_object_that_somebody_has_edited(
+    responder: LabDriver, team: SyncedTeam
+) -> None:
     before = read_revision(responder)
     team("delete", "configmap", EDITED, "object-11")
     revert(responder, "-n", team.name, "--to", before, "--yes")
@@ -117,7 +119,7 @@ def test_a_rollback_does_not_delete_a_created_object_that_somebody_has_edited(re
     assert not team.get("configmap/object-11")
 
 
-def test_apply_still_manages_the_objects_after_a_revert(responder: LabDriver, team: Team) -> None:
+def test_apply_still_manages_the_objects_after_a_revert(responder: LabDriver, team: SyncedTeam) -> None:
     team.sync("good", with_extras=True)
     before = read_revision(responder)
     team.sync("bad")
@@ -127,7 +129,9 @@ def test_apply_still_manages_the_objects_after_a_revert(responder: LabDriver, te
     assert labels == [{"team": "yes", "version": "next"}] * team.count
 
 
-def test_a_change_after_the_question_is_kept_and_a_new_status_is_no_change(responder: LabDriver, team: Team) -> None:
+def test_a_change_after_the_question_is_kept_and_a_new_status_is_no_change(
+    responder: LabDriver, team: SyncedTeam
+) -> None:
     good, before = team.read_state(), read_revision(responder)
     team.sync("bad")
 
@@ -145,7 +149,9 @@ def test_a_change_after_the_question_is_kept_and_a_new_status_is_no_change(respo
     assert list_not_back(responder) == [f"configmap/{team.name}/{EDITED}"]
 
 
-def test_an_immutable_object_blocks_and_partial_works_after_a_compaction(responder: LabDriver, team: Team) -> None:
+def test_an_immutable_object_blocks_and_partial_works_after_a_compaction(
+    responder: LabDriver, team: SyncedTeam
+) -> None:
     team.create_immutable("old")
     good, before = team.read_state(), read_revision(responder)
     team.create_immutable("new")

@@ -19,7 +19,7 @@ from runbook.procedures.etcd import scripts
 from tests.support import real_member
 from tests.support.local_databases import read_database
 from tests.support.local_hosts import LocalHosts
-from tests.support.real_member import Member
+from tests.support.real_member import SocketMember
 
 programs = real_member.programs
 member = real_member.member
@@ -33,7 +33,7 @@ def tree(place: Path) -> dict[str, tuple[int, int, bytes]]:
     return {str(p): (p.stat().st_mtime_ns, p.stat().st_size, p.read_bytes()) for p in files}
 
 
-def test_the_position_and_ids_in_the_log_agree_with_etcd(member: Member) -> None:
+def test_the_position_and_ids_in_the_log_agree_with_etcd(member: SocketMember) -> None:
     member.start("--snapshot-count=30")
     member.write(100)
     said = member.status()
@@ -49,7 +49,7 @@ def test_the_position_and_ids_in_the_log_agree_with_etcd(member: Member) -> None
     assert log.commit >= log.last_index - 1
 
 
-def test_a_log_with_many_files_and_purged_ones_is_replayed(member: Member) -> None:
+def test_a_log_with_many_files_and_purged_ones_is_replayed(member: SocketMember) -> None:
     """Large values fill the 64 MB of a file soon; the oldest files are removed after snapshots."""
     member.start(
         "--snapshot-count=10", "--max-wals=2", "--quota-backend-bytes=4000000000", "--max-request-bytes=9000000"
@@ -74,7 +74,7 @@ def test_a_log_with_many_files_and_purged_ones_is_replayed(member: Member) -> No
     assert member.figures(source).revision == said["revision"]
 
 
-def test_every_acknowledged_write_is_in_the_snapshot_and_the_revision_is_exact(member: Member) -> None:
+def test_every_acknowledged_write_is_in_the_snapshot_and_the_revision_is_exact(member: SocketMember) -> None:
     member.start()
     member.write(60)
     said = member.status()
@@ -96,7 +96,7 @@ def test_every_acknowledged_write_is_in_the_snapshot_and_the_revision_is_exact(m
     assert Path(source.out).stat().st_ino == first, "repeated, it is taken as done"
 
 
-def test_the_database_alone_loses_writes(member: Member) -> None:
+def test_the_database_alone_loses_writes(member: SocketMember) -> None:
     """Why the log counts: the database is written every 100 ms, or every 10,000 writes."""
     member.start("--backend-batch-interval=10m")
     member.write(40)
@@ -109,7 +109,7 @@ def test_the_database_alone_loses_writes(member: Member) -> None:
     assert member.figures(source).revision == said["revision"]
 
 
-def test_a_torn_tail_at_every_byte(member: Member) -> None:
+def test_a_torn_tail_at_every_byte(member: SocketMember) -> None:
     member.start()
     member.write(20)
     said = member.status()
@@ -133,7 +133,7 @@ def test_a_torn_tail_at_every_byte(member: Member) -> None:
     assert said["revision"] - 1 <= member.figures(source).revision <= said["revision"]
 
 
-def test_uncertain_entries_are_named_and_can_be_left_out(member: Member) -> None:
+def test_uncertain_entries_are_named_and_can_be_left_out(member: SocketMember) -> None:
     """Those that the database has are certain: it applies only what is committed. Here it lags."""
     member.start("--backend-batch-interval=10m")
     member.write(30)
@@ -149,7 +149,7 @@ def test_uncertain_entries_are_named_and_can_be_left_out(member: Member) -> None
 
 
 def test_the_database_says_what_it_has_applied_and_its_series(
-    member: Member, programs: dict[str, Path], tmp_path: Path
+    member: SocketMember, programs: dict[str, Path], tmp_path: Path
 ) -> None:
     """What it has applied was committed: the log itself says so only with its next entry."""
     member.start()
@@ -163,7 +163,7 @@ def test_the_database_says_what_it_has_applied_and_its_series(
     assert member.read().known_commit <= said["index"]
 
 
-def test_a_wal_directory_of_its_own(member: Member, tmp_path: Path) -> None:
+def test_a_wal_directory_of_its_own(member: SocketMember, tmp_path: Path) -> None:
     member.wal = str(tmp_path / "wal")
     member.start()
     member.write(25)
@@ -176,7 +176,7 @@ def test_a_wal_directory_of_its_own(member: Member, tmp_path: Path) -> None:
     assert tree(Path(member.wal)) == before
 
 
-def test_data_with_authentication_enabled_is_replayed(member: Member) -> None:
+def test_data_with_authentication_enabled_is_replayed(member: SocketMember) -> None:
     member.start()
     member.write(25)
     member.ctl("user", "add", "root:secret")
@@ -195,7 +195,7 @@ def test_data_with_authentication_enabled_is_replayed(member: Member) -> None:
 
 
 @pytest.mark.parametrize("after", [0, 0.1, 0.4, 0.8, 1.2])
-def test_a_killed_replay_is_cleaned_up_when_it_is_repeated_or_undone(member: Member, after: float) -> None:
+def test_a_killed_replay_is_cleaned_up_when_it_is_repeated_or_undone(member: SocketMember, after: float) -> None:
     """The shell is killed: what it left, an etcd too, goes when it is repeated or taken back."""
     member.start()
     member.write(25)
@@ -225,7 +225,7 @@ def test_a_killed_replay_is_cleaned_up_when_it_is_repeated_or_undone(member: Mem
     assert [p.name for p in member.home.iterdir() if "old" in p.name or "work" in p.name] == []
 
 
-def test_a_replay_that_reaches_its_time_limit_cleans_up(member: Member) -> None:
+def test_a_replay_that_reaches_its_time_limit_cleans_up(member: SocketMember) -> None:
     member.start()
     member.write(5)
     member.kill()
@@ -243,7 +243,7 @@ def test_a_replay_that_reaches_its_time_limit_cleans_up(member: Member) -> None:
     subprocess.run(look, check=True, capture_output=True)
 
 
-def test_a_log_that_was_damaged_after_it_was_read(member: Member) -> None:
+def test_a_log_that_was_damaged_after_it_was_read(member: SocketMember) -> None:
     """The record's checksum follows from the log that was read: etcd refuses another one."""
     member.start()
     member.write(10)

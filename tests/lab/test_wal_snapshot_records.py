@@ -12,14 +12,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.real_member import Member, member, programs
+from tests.support.real_member import SocketMember, member, programs
 
 __all__ = ["member", "programs"]
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 LAZY = ("--snapshot-count=8", "--backend-batch-interval=10m")
 
 
-def test_a_log_cut_at_the_last_entry_of_the_database(member: Member) -> None:
+def test_a_log_cut_at_the_last_entry_of_the_database(member: SocketMember) -> None:
     """This is the earliest cut of a rollback. etcd commits its database before it writes a snapshot record."""
     member.start(*LAZY)
     member.write(30)
@@ -31,7 +31,7 @@ def test_a_log_cut_at_the_last_entry_of_the_database(member: Member) -> None:
     assert member.kept(source) == set(member.written[: applied - log.last_index])
 
 
-def test_a_snapshot_record_beyond_the_database(member: Member, tmp_path: Path) -> None:
+def test_a_snapshot_record_beyond_the_database(member: SocketMember, tmp_path: Path) -> None:
     """The files are arranged as on a follower that was killed before it installed the leader's database."""
     database = member.data / "member/snap/db"
     member.start()
@@ -49,7 +49,7 @@ def test_a_snapshot_record_beyond_the_database(member: Member, tmp_path: Path) -
     assert member.kept(source) == set(member.written)
 
 
-def test_a_database_ahead_of_its_log(member: Member) -> None:
+def test_a_database_ahead_of_its_log(member: SocketMember) -> None:
     member.start()
     member.write(6)
     member.kill(signal.SIGTERM)

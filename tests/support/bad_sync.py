@@ -18,7 +18,7 @@ SERVER_SIDE = ("--server-side", "--field-manager=argocd-controller")
 
 
 @dataclass
-class Team:
+class SyncedTeam:
     """``kubectl`` takes words and ``input``, and returns the output. Every other object is applied server-side."""
 
     kubectl: Callable[..., str]
@@ -35,7 +35,7 @@ class Team:
     def get(self, name: str) -> dict:
         return json.loads(self("get", name, "--ignore-not-found", "--show-managed-fields", "-ojson") or "{}")
 
-    def open(self) -> Team:
+    def open(self) -> SyncedTeam:
         schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
         spec = {
             "group": f"{self.name}.example.com",

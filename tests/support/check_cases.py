@@ -37,7 +37,7 @@ ANSWER = {"out", "err", "code", "sample", "replace", "append", "json", "add"}
 
 
 @dataclass
-class Case:
+class CheckCase:
     """One YAML file. ``asked`` collects the answers that were used, ``sent`` the names of all commands."""
 
     plan: Mapping[str, Any] = field(default_factory=dict)
@@ -84,9 +84,9 @@ class Case:
         )
 
 
-def read_case(path: Path) -> tuple[Case, Plan]:
+def read_case(path: Path) -> tuple[CheckCase, Plan]:
     """Read a case, and return it with its plan."""
-    case = Case(**yaml.safe_load(path.read_text()))
+    case = CheckCase(**yaml.safe_load(path.read_text()))
     plan = apply_changes(PLAN, case.plan)
     return case, replace(plan, steps=tuple(OwnStep(**keys) for keys in plan.steps))
 

@@ -80,7 +80,7 @@ class Drills:
         return found
 
 
-class Source:
+class SourceEtcd:
     """A real etcd that a test fills and takes snapshots of."""
 
     def __init__(self, box: Sandbox, series: str) -> None:
@@ -98,6 +98,6 @@ class Source:
 
 
 @contextlib.contextmanager
-def source(series: str = "3.5") -> Iterator[Source]:
+def source(series: str = "3.5") -> Iterator[SourceEtcd]:
     with sandbox() as box:
-        yield Source(box, series)
+        yield SourceEtcd(box, series)

@@ -61,7 +61,7 @@ class LocalMember(followed.FollowedMember):
         return Result(done.returncode, done.stdout, done.stderr)
 
 
-class Site:
+class FollowedStore:
     """A store, its keys, and plans for it."""
 
     def __init__(self, home: Path, members: Sequence[Member]) -> None:

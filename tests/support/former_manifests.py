@@ -38,7 +38,7 @@ def working_manifests():
     return manifests(hosts[0], hosts, etcd="3.6.4")
 
 
-class Machine:
+class EditedHost:
     """Scripts that only read files run here. What they would ask of services is answered from the attributes."""
 
     kubelet, encrypted, keys_differ, api_ready = "v1.30.14", False, False, False

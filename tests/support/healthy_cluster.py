@@ -88,6 +88,7 @@ from runbook.survey import credentials
 from runbook.survey.collectors import api, disks, kubelet, machine, member, routes, services, writes
 from runbook.survey.discovering import data, setup
 from tests.support.check_lists import LISTS
+from tests.support.fake.clock import FakeClock
 
 SAMPLES = Path(__file__).parent / "samples"
 DB = SAMPLES / "etcd-3.5.16-kubernetes.db"
@@ -599,7 +600,7 @@ Change = Callable[[Target, Command, Result], Result]
 
 
 @dataclass
-class FakeHosts:
+class HealthyHosts:
     """Healthy hosts; ``changes`` see each answer and may replace it. ``silent`` hosts never answer."""
 
     plan: Plan
@@ -629,19 +630,6 @@ class FakeHosts:
 
     def close(self) -> None:
         pass
-
-
-@dataclass
-class FakeClock:
-    """Time that passes only while somebody sleeps."""
-
-    now: float = 0.0
-
-    def monotonic(self) -> float:
-        return self.now
-
-    def sleep(self, seconds: float) -> None:
-        self.now += seconds
 
 
 @dataclass
@@ -679,12 +667,12 @@ def findings(
     plan: Plan = PLAN,
     inputs: RunInputs = RUN_INPUTS,
     silent: Sequence[str] = (),
-    hosts: FakeHosts | None = None,
+    hosts: HealthyHosts | None = None,
     fetching: Fetching | None = None,
 ) -> list[Finding]:
     """Run the group's checks on healthy fake hosts, altered by ``changes``. The hosts in ``silent`` do not answer."""
     inputs = replace(inputs, workers=replace(inputs.workers, required=group == "verify"))
-    fake = hosts or FakeHosts(plan, changes, silent)
+    fake = hosts or HealthyHosts(plan, changes, silent)
     targets = [Target(plan, inputs, p) for p in plan_hosts(plan) if p.name not in inputs.absent]
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(snapshot_content, "begin_fetch", fetching or Fetching())

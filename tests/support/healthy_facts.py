@@ -12,7 +12,7 @@ from runbook.survey.discovering.setup import SETUP
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, MemberListEntry
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.survey.subjects import collectors
-from tests.support.healthy_cluster import NOW, RUN_INPUTS, WORKERS, FakeHosts, certificates_text, change_answer
+from tests.support.healthy_cluster import NOW, RUN_INPUTS, WORKERS, HealthyHosts, certificates_text, change_answer
 
 
 def _node(number):
@@ -35,7 +35,7 @@ def collect_facts(*nodes):
     dated = change_answer(
         certificate_files.READ_SCRIPT, lambda target, _: Result(0, certificates_text(target.node, at=NOW)), on=""
     )
-    hosts = FakeHosts(plan, [dated, change_answer(node_listing.FIRST_PAGE, _registered, on="")])
+    hosts = HealthyHosts(plan, [dated, change_answer(node_listing.FIRST_PAGE, _registered, on="")])
     targets = [Target(plan, RUN_INPUTS, node) for node in nodes]
     first = collect(hosts, list(map(Visit, targets)), [SETUP])
     facts = collect(hosts, [Visit(target, first.host(target.name).setup.config) for target in targets], collectors())

@@ -50,19 +50,19 @@ class Request:
 
 
 @dataclass
-class Answer:
+class StoreAnswer:
     status: int
     body: bytes | str = b""
     headers: dict[str, str] = field(default_factory=dict)
 
 
-RESET = Answer(0)
+RESET = StoreAnswer(0)
 """Instead of an answer, the connection is reset."""
-Rule = Callable[[Request], Answer | None]
+Rule = Callable[[Request], StoreAnswer | None]
 
 
-def error(status: int, code: str, message: str = "") -> Answer:
-    return Answer(status, f"<Error><Code>{code}</Code><Message>{message}</Message></Error>")
+def error(status: int, code: str, message: str = "") -> StoreAnswer:
+    return StoreAnswer(status, f"<Error><Code>{code}</Code><Message>{message}</Message></Error>")
 
 
 def tag(data: bytes) -> str:
@@ -87,11 +87,13 @@ class MockStore:
     def open(self, scheme: str = "s3") -> objects.ObjectStorage:
         return objects.ObjectStorage(self.place(scheme))
 
-    def refuse(self, when: Callable[[Request], object], answer: Answer, *, times: int = -1, done: bool = False) -> None:
+    def refuse(
+        self, when: Callable[[Request], object], answer: StoreAnswer, *, times: int = -1, done: bool = False
+    ) -> None:
         """Give this answer to some requests; with ``done`` after carrying them out."""
         left = [times]
 
-        def rule(request: Request) -> Answer | None:
+        def rule(request: Request) -> StoreAnswer | None:
             if not (left[0] and when(request)):
                 return None
             left[0] -= 1
@@ -101,48 +103,48 @@ class MockStore:
 
         self.rules.append(rule)
 
-    def answer(self, request: Request) -> Answer:
+    def answer(self, request: Request) -> StoreAnswer:
         if request.azure and request.method == "POST":
             return self._batch(request)
         self.requests.append(request)
         return next(filter(None, (rule(request) for rule in self.rules)), None) or self.usual(request)
 
-    def usual(self, request: Request) -> Answer:
+    def usual(self, request: Request) -> StoreAnswer:
         name, query = request.name, request.query
         if not name:
             return self._list(request)
         if "uploads" in query:
             self._parts = {}
-            return Answer(200, "<Result><UploadId>1</UploadId></Result>")
+            return StoreAnswer(200, "<Result><UploadId>1</UploadId></Result>")
         if "uploadId" in query:
             return self._upload(request)
         if request.method == "PUT":
             if name in self.files and "If-None-Match" in request.headers:
                 return error(409, "BlobAlreadyExists") if request.azure else error(412, "PreconditionFailed")
             self.files[name] = request.body
-            return Answer(201 if request.azure else 200, headers={"ETag": f'"{tag(request.body)}"'})
+            return StoreAnswer(201 if request.azure else 200, headers={"ETag": f'"{tag(request.body)}"'})
         if request.method == "DELETE":
             self.files.pop(name, None)
-            return Answer(202 if request.azure else 204)
+            return StoreAnswer(202 if request.azure else 204)
         if name not in self.files:
             return error(404, "BlobNotFound" if request.azure else "NoSuchKey")
         about = {"ETag": f'"{tag(self.files[name])}"', "Last-Modified": formatdate(usegmt=True)}
-        return Answer(200, self.files[name], about)
+        return StoreAnswer(200, self.files[name], about)
 
-    def _upload(self, request: Request) -> Answer:
+    def _upload(self, request: Request) -> StoreAnswer:
         if self._parts is None:
             return error(404, "NoSuchUpload")
         if request.method == "PUT":
             self._parts[int(request.query["partNumber"])] = request.body
             sums = {key: value for key, value in request.headers.items() if key.startswith("x-amz-checksum-")}
-            return Answer(200, headers={"ETag": f'"{tag(request.body)}"', **sums})
+            return StoreAnswer(200, headers={"ETag": f'"{tag(request.body)}"', **sums})
         parts, self._parts = self._parts, None
         if request.method == "DELETE":
-            return Answer(204)
+            return StoreAnswer(204)
         whole = self.files[request.name] = b"".join(parts[number] for number in sorted(parts))
-        return Answer(200, f'<Result><ETag>"{tag(whole)}"</ETag></Result>')
+        return StoreAnswer(200, f'<Result><ETag>"{tag(whole)}"</ETag></Result>')
 
-    def _list(self, request: Request) -> Answer:
+    def _list(self, request: Request) -> StoreAnswer:
         if request.azure:
             row = "<Blob><Name>p/{}</Name><Properties><Content-Length>{}</Content-Length><Content-Type>a/b"
             row += "</Content-Type><Last-Modified>{}</Last-Modified></Properties></Blob>"
@@ -155,14 +157,14 @@ class MockStore:
             seconds = self.dates.get(name, 0)
             date = formatdate(seconds, usegmt=True) if request.azure else time.strftime("%FT%TZ", time.gmtime(seconds))
             rows.append(row.format(name, len(data), date))
-        return Answer(200, whole.format("".join(rows)))
+        return StoreAnswer(200, whole.format("".join(rows)))
 
-    def _batch(self, request: Request) -> Answer:
+    def _batch(self, request: Request) -> StoreAnswer:
         """Azure gets each deletion inside a batch."""
         path = re.search(rb"DELETE (\S+)", request.body)[1].decode()
         one = self.answer(Request("DELETE", unquote(path), {}, request.headers, b""))
         part = f"Content-Type: application/http\r\nContent-ID: 0\r\n\r\nHTTP/1.1 {one.status} {one.body or 'Accepted'}"
-        return Answer(202, f"--b\r\n{part}\r\n\r\n\r\n--b--\r\n", {"Content-Type": "multipart/mixed; boundary=b"})
+        return StoreAnswer(202, f"--b\r\n{part}\r\n\r\n\r\n--b--\r\n", {"Content-Type": "multipart/mixed; boundary=b"})
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -216,7 +218,7 @@ def running_mock_store(
 def page_without_tokens(mock: MockStore, page: int, *, obeys_start_after: bool) -> None:
     """End every listing of S3 after a page, and send no continuation token."""
 
-    def list_one_page(request: Request) -> Answer | None:
+    def list_one_page(request: Request) -> StoreAnswer | None:
         if request.name:
             return None
         after = request.query.get("start-after", "") if obeys_start_after else ""
@@ -229,7 +231,7 @@ def page_without_tokens(mock: MockStore, page: int, *, obeys_start_after: bool) 
                 about = f"<Size>{len(mock.files[name])}</Size><LastModified>1970-01-01T00:00:00Z</LastModified>"
                 rows[name] = f"<Contents><Key>p/{name}</Key>{about}</Contents>"
         objects_then_folders = sorted(list(rows.values())[:page], key=lambda row: "<Prefix>" in row)
-        return Answer(200, f"<ListBucketResult>{''.join(objects_then_folders)}</ListBucketResult>")
+        return StoreAnswer(200, f"<ListBucketResult>{''.join(objects_then_folders)}</ListBucketResult>")
 
     mock.rules.append(list_one_page)
 

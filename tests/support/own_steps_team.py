@@ -13,7 +13,7 @@ from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.operation import EtcdOperation
 from tests.support.driver.fake import PLAN, FakeDriver
 from tests.support.fake.hosts import FakeHosts
-from tests.support.fake.own_steps import Ledger
+from tests.support.fake.own_steps import StepLedger
 from tests.support.fake.takeover import reachable_by_address
 from tests.support.fake.world import World
 
@@ -34,7 +34,7 @@ class Team(FakeDriver):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self.ledger = Ledger(self.world)
+        self.ledger = StepLedger(self.world)
         self.patch.setattr(EtcdOperation, "run_local_command", self._run_here)
 
     def _run_here(self, command: Command, directory: Path) -> Result:
@@ -50,7 +50,7 @@ class Team(FakeDriver):
     def write_with_workers(self, *steps: dict[str, str]) -> None:
         self.plan_path.write_text(f"{PLAN}  workers: [w1, w2]\n  steps: {json.dumps(steps)}\n")
         self.world = World(self.plan)
-        self.ledger = Ledger(self.world)
+        self.ledger = StepLedger(self.world)
 
     def ends(self, *words: str, code: int) -> str:
         """Type a command that fails, and return its reference."""

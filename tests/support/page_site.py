@@ -31,7 +31,7 @@ ENGINE = EngineProcess(4711, "ops@laptop", "2026-04-09T14:02:11Z")
 
 
 @dataclass
-class Answer:
+class PageAnswer:
     """What a browser gets."""
 
     status: int
@@ -40,7 +40,7 @@ class Answer:
 
 
 @dataclass
-class Site:
+class PageSite:
     """A run of ``lines``, of which the journal has the first ones, and the server of its page."""
 
     home: Path
@@ -69,7 +69,7 @@ class Site:
         return build_content(replay_run(self.run), ENGINE if self.working else None, self.plan)
 
     @contextlib.contextmanager
-    def up(self) -> Iterator[Site]:
+    def up(self) -> Iterator[PageSite]:
         """Serve the page."""
         with PageServer(("127.0.0.1", 0), self.access, self._read, self.tls, self.patience) as self.server:
             thread = threading.Thread(target=self.server.serve_forever, kwargs={"poll_interval": 0.02})
@@ -89,13 +89,13 @@ class Site:
         """The Cookie header of a browser that has exchanged the token."""
         return self.access.cookie.partition(";")[0]
 
-    def ask(self, path: str = "/", method: str = "GET", **headers: str) -> Answer:
+    def ask(self, path: str = "/", method: str = "GET", **headers: str) -> PageAnswer:
         """Send one request, by default with the cookie; an empty header is left out."""
         with contextlib.closing(self.connect()) as connection:
             sent = {name: value for name, value in {"Cookie": self.cookie, **headers}.items() if value}
             connection.request(method, path, headers=sent)
             response = connection.getresponse()
-            return Answer(response.status, dict(response.headers), response.read().decode())
+            return PageAnswer(response.status, dict(response.headers), response.read().decode())
 
     @contextlib.contextmanager
     def stream(self) -> Iterator[Iterator[dict[str, Any]]]:

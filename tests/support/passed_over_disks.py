@@ -16,7 +16,7 @@ from runbook.members.recovery.sources import build_from_members
 from runbook.model.plan import Recovery
 from runbook.triage.member_data import judge_disks
 from tests.support.snapshot_file import keyspace
-from tests.support.wal import CLUSTER, Files, proto, put
+from tests.support.wal import CLUSTER, LogFiles, proto, put
 from tests.support.written_disks import CONFIG, THREE, url
 from tests.unit.triage.sketches import cluster
 
@@ -24,7 +24,7 @@ FORK = 20
 
 
 @dataclass(frozen=True)
-class Host:
+class HostWithDisk:
     """``log`` and ``database`` are their last entries; 0 if they are gone. Every log has the old history."""
 
     history: str
@@ -44,7 +44,7 @@ class Host:
 
     @property
     def writes(self):
-        logged = {Host("old").key(index) for index in range(4, self.log + 1)}
+        logged = {HostWithDisk("old").key(index) for index in range(4, self.log + 1)}
         return logged | {self.key(index) for index in range(4, self.database + 1)}
 
     def key(self, index):
@@ -58,7 +58,9 @@ class Host:
         if self.log:
             files = self._begun_log(node)
             for index in range(max(4, self.first), self.log + 1):
-                request = proto((REVOKE, proto((1, 77)))) if index == self.revoke else put(Host("old").key(index))
+                request = (
+                    proto((REVOKE, proto((1, 77)))) if index == self.revoke else put(HostWithDisk("old").key(index))
+                )
                 files.entry(index, self._term_at(index), request)
             files.state(self.log_term, 0, self.log)
             for name, data in files.files.items():
@@ -82,8 +84,8 @@ class Host:
 
     def _begun_log(self, node):
         if self.first > 1:
-            return Files(CLUSTER, node).cut(self.first).snap(self.first - 1, self._term_at(self.first - 1), THREE)
-        files = Files(CLUSTER, node).cut().snap(0, 0)
+            return LogFiles(CLUSTER, node).cut(self.first).snap(self.first - 1, self._term_at(self.first - 1), THREE)
+        files = LogFiles(CLUSTER, node).cut().snap(0, 0)
         for voter in THREE:
             files.change(voter, 1, records.ADD_NODE, voter)
         return files
@@ -112,8 +114,13 @@ def triage(place, *hosts):
         return judge_disks(cluster("killed killed killed"), disks, {}, 0)
 
 
-LOG, DATABASE, WHOLE, WIPED = Host("old", log=25), Host("old", database=25), Host("old", 25, 25), Host("old")
-REELECTED = Host("old", 25, 25, 3, log_term=3)
+LOG, DATABASE, WHOLE, WIPED = (
+    HostWithDisk("old", log=25),
+    HostWithDisk("old", database=25),
+    HostWithDisk("old", 25, 25),
+    HostWithDisk("old"),
+)
+REELECTED = HostWithDisk("old", 25, 25, 3, log_term=3)
 
 
 def with_lost_writes(place, hosts):

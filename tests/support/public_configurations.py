@@ -90,7 +90,7 @@ def _text(value: Any) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-class Member:
+class ConfiguredMember:
     """The host, as its administrator sees it. Nothing here uses runbook's own readers."""
 
     def __init__(self, lab: Lab, configuration: Configuration) -> None:

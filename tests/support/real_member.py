@@ -32,7 +32,7 @@ def programs(request: pytest.FixtureRequest) -> dict[str, Path]:
 
 
 @dataclass
-class Member:
+class SocketMember:
     """One etcd on Unix sockets, in a directory of its own."""
 
     programs: dict[str, Path]
@@ -132,7 +132,7 @@ class Member:
 
     def kept(self, source: ReplaySource) -> set[str]:
         """The keys that a member restored from the snapshot serves."""
-        again = Member(self.programs, self.home / "again")
+        again = SocketMember(self.programs, self.home / "again")
         shutil.rmtree(again.home, ignore_errors=True)
         again.home.mkdir()
         utl = [str(self.programs["etcdutl"]), "snapshot", "restore", source.out, "--data-dir", str(again.data)]
@@ -148,8 +148,8 @@ class Member:
 
 
 @pytest.fixture
-def member(programs: dict[str, Path], tmp_path: Path) -> Iterator[Member]:
-    one = Member(programs, tmp_path / "m1")
+def member(programs: dict[str, Path], tmp_path: Path) -> Iterator[SocketMember]:
+    one = SocketMember(programs, tmp_path / "m1")
     try:
         yield one
     finally:

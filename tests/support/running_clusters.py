@@ -21,6 +21,7 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Plan, Snapshot, StoreLocation
 from runbook.model.step import Command, Result, RunInputs, Target
 from tests.support.cluster_data import Keys, snapshot_of
+from tests.support.fake.clock import FakeClock
 from tests.support.healthy_cluster import (
     LIVING,
     MEMBER,
@@ -28,8 +29,7 @@ from tests.support.healthy_cluster import (
     PLAN,
     RUN_INPUTS,
     Change,
-    FakeClock,
-    FakeHosts,
+    HealthyHosts,
     change_answer,
     fixed_answer,
 )
@@ -82,7 +82,7 @@ def plan_restoring(keys: Keys, directory: Path) -> Plan:
 def judge_alone(check: Check, plan: Plan, *changes: Change, inputs: RunInputs = RUN_INPUTS) -> list[Finding]:
     """Run only this check on the nodes."""
     targets = [Target(plan, inputs, node) for node in plan.nodes]
-    return inspect(CheckList("alone", (check,)), plan, inputs, FakeHosts(plan, changes), targets, FakeClock())
+    return inspect(CheckList("alone", (check,)), plan, inputs, HealthyHosts(plan, changes), targets, FakeClock())
 
 
 def choose_latest(plan: Plan) -> Plan:

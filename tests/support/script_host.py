@@ -19,7 +19,7 @@ from runbook.model.transport import Claim
 TOOLS = all(shutil.which(tool) for tool in ("flock", "timeout", "setsid", "stat"))
 
 
-class Host:
+class ScriptHost:
     """A host as the scripts see it: a run's directory, the host's lock, and a shell."""
 
     def __init__(self, root: Path, shell: list[str]) -> None:

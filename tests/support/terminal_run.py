@@ -19,7 +19,7 @@ QUESTION = r"\n\r*\n[^\n]* test [^\n]*: \Z"
 """After an empty line, a prompt with the plan's name, where the output stops."""
 
 
-class Terminal:
+class TerminalRun:
     """``silence`` is the longest wait for output so far, in seconds."""
 
     def __init__(self, fd: int) -> None:
@@ -35,7 +35,7 @@ class Terminal:
 
 
 @contextlib.contextmanager
-def typed_run(responder: LabDriver, code: int = 0) -> Iterator[Terminal]:
+def typed_run(responder: LabDriver, code: int = 0) -> Iterator[TerminalRun]:
     ours, theirs = os.openpty()
     termios.tcsetwinsize(theirs, (40, 160))
     env = {**os.environ, "RUNBOOK_STATE_DIR": str(responder.home / "state"), "TERM": "xterm"}
@@ -43,7 +43,7 @@ def typed_run(responder: LabDriver, code: int = 0) -> Iterator[Terminal]:
     argv = [sys.executable, "-m", "runbook", "run", str(responder.plan)]
     with subprocess.Popen(argv, env=env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
         try:
-            yield Terminal(ours)
+            yield TerminalRun(ours)
             while process.poll() is None:
                 if select.select([ours], [], [], 0.1)[0]:
                     os.read(ours, 1 << 16)

@@ -26,7 +26,7 @@ esac""".replace("IMAGE", IMAGE)
 
 
 @dataclass
-class Host:
+class ToolHost:
     root: Path
     runtime: str = ""
 

@@ -24,6 +24,7 @@ from runbook.runs.directory import all_runs
 from runbook.runs.run_history import RunHistory
 from tests.support import healthy_cluster as healthy
 from tests.support.driver.fake import FakeDriver
+from tests.support.fake.clock import FakeClock
 from tests.support.fake.machine import FakeHost
 from tests.support.patching import everywhere
 
@@ -124,13 +125,11 @@ class WaitingCluster:
             return []
         if not (plan.snapshot.node or self.source.exists() or inputs.without_snapshot):
             return []
-        hosts = healthy.FakeHosts(healthy.PLAN, [self._reply])
+        hosts = healthy.HealthyHosts(healthy.PLAN, [self._reply])
         ageing = checks.only(lambda check: check.reads_data or isinstance(check, AGEING))
         self.passes.append({check.id() for check in checks})
         bound = replace(healthy.RUN_INPUTS, run=inputs.run)  # its own journal is not that of an earlier run
-        findings = REAL.inspect(
-            ageing, healthy.with_bump(healthy.PLAN, 10**6), bound, hosts, TARGETS, healthy.FakeClock()
-        )
+        findings = REAL.inspect(ageing, healthy.with_bump(healthy.PLAN, 10**6), bound, hosts, TARGETS, FakeClock())
         if any(isinstance(check, SnapshotWhole) for check in checks):  # the fake's snapshot is no database
             sha256 = hashlib.sha256(self.source.read_bytes()).hexdigest()
             whole = replace(SnapshotWhole().ok("", "whole"), value=sha256)

@@ -26,40 +26,42 @@ def put(key: str, value: str = "v") -> bytes:
     return proto((4, proto((1, key.encode()), (2, value.encode()))))
 
 
-class Files:
+class LogFiles:
     """A log that is being written: a file begins with ``cut``."""
 
     def __init__(self, cluster: int = CLUSTER, node: int = NODE) -> None:
         self.files: dict[str, bytes] = {}
         self.crc, self.cluster, self.node, self.name = 0, cluster, node, ""
 
-    def add(self, kind: int, data: bytes) -> Files:
+    def add(self, kind: int, data: bytes) -> LogFiles:
         frame, self.crc = records.encode_record(kind, data, self.crc)
         self.files[self.name] += frame
         return self
 
-    def cut(self, index: int = 0) -> Files:
+    def cut(self, index: int = 0) -> LogFiles:
         self.name = f"{len(self.files):016x}-{index:016x}.wal"
         self.files[self.name] = b""
         return self.add(records.CRC, b"").add(records.METADATA, proto((1, self.node), (2, self.cluster)))
 
-    def snap(self, index: int, term: int, voters: Iterable[int] | None = None, learners: Iterable[int] = ()) -> Files:
+    def snap(
+        self, index: int, term: int, voters: Iterable[int] | None = None, learners: Iterable[int] = ()
+    ) -> LogFiles:
         state = proto(*((1, v) for v in voters or ()), *((2, v) for v in learners))
         return self.add(records.SNAPSHOT, proto((1, index), (2, term), *([(3, state)] if voters is not None else [])))
 
-    def entry(self, index: int, term: int, data: bytes = b"", kind: int = records.NORMAL) -> Files:
+    def entry(self, index: int, term: int, data: bytes = b"", kind: int = records.NORMAL) -> LogFiles:
         return self.add(records.ENTRY, proto((1, kind), (2, term), (3, index), *([(4, data)] if data else [])))
 
-    def change(self, index: int, term: int, change: int, node: int) -> Files:
+    def change(self, index: int, term: int, change: int, node: int) -> LogFiles:
         return self.entry(index, term, proto((1, 7), (2, change), (3, node)), records.CONF_CHANGE)
 
-    def state(self, term: int, vote: int, commit: int) -> Files:
+    def state(self, term: int, vote: int, commit: int) -> LogFiles:
         return self.add(records.STATE, records.encode_hard_state(term, vote, commit))
 
 
-def new_cluster_log(voters: Iterable[int] = (NODE,)) -> Files:
+def new_cluster_log(voters: Iterable[int] = (NODE,)) -> LogFiles:
     """A new cluster's log: a change for each member."""
-    files = Files().cut().snap(0, 0)
+    files = LogFiles().cut().snap(0, 0)
     for index, voter in enumerate(voters, 1):
         files.change(index, 1, records.ADD_NODE, voter)
     return files

@@ -9,7 +9,7 @@ from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.reader import WalReader
 from runbook.etcd_files.wal.summary import LogTail
 from runbook.members.recovery.candidate import Candidate
-from tests.support.wal import CLUSTER, Files, put
+from tests.support.wal import CLUSTER, LogFiles, put
 
 CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
 THREE = (1, 2, 3)
@@ -44,7 +44,7 @@ def url(node):
 
 def member(node, last, term=2, *, first=1, voters=THREE, history="a", revision=None, then=None, **how):
     """A member with the entries ``first`` to ``last``. Equal ``history`` means equal entries."""
-    files = Files(how.get("cluster", CLUSTER), node).cut()
+    files = LogFiles(how.get("cluster", CLUSTER), node).cut()
     if first == 1:
         files.snap(0, 0)
         for index, voter in enumerate(voters, 1):

@@ -28,7 +28,7 @@ from runbook.runs import journal
 from tests.support.healthy_cluster import (
     PLAN,
     RUN_INPUTS,
-    FakeHosts,
+    HealthyHosts,
     findings,
     leases_json,
     nodes_json,
@@ -40,7 +40,7 @@ NAMES = [f"ip-10-0-{number}.eu-central-1.compute.internal" for number in range(5
 LARGEST = replace(PLAN, workers=tuple(map(Worker, NAMES)))
 
 
-class Servers(FakeHosts):
+class Servers(HealthyHosts):
     """Three API servers of one cluster. ``listed`` has the host of each answer with all Nodes or Leases."""
 
     def __init__(self, without_heartbeat=()):

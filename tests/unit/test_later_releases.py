@@ -26,7 +26,7 @@ from tests.integration.compat.files import Laptop, host_copy
 from tests.integration.compat.releases import SECOND
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
-from tests.support.script_host import Host, end
+from tests.support.script_host import ScriptHost, end
 
 TAKEN = Sidecar.from_json(next(SECOND.stored.glob("store/*.age.json")).read_text()).taken_at
 NEWER = new_name("lab", TAKEN + timedelta(minutes=1), compressed=True, encrypted=True)
@@ -121,7 +121,7 @@ def test_later_copies_are_not_adopted_but_one_of_them_blocks_nothing(laptop):
 
 def test_a_host_directory_names_its_format_and_a_later_one_is_left_alone(tmp_path, monkeypatch):
     monkeypatch.setattr(remote_script, "HOST_LOCK_PATH", str(tmp_path / "lock"))
-    host = Host(tmp_path, ["/bin/sh"])
+    host = ScriptHost(tmp_path, ["/bin/sh"])
 
     def keep(epoch):
         guarded = remote_script.GuardedScripts(str(host.dir), "prod-1", Claim(epoch))

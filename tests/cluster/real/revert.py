@@ -13,7 +13,7 @@ from tests.cluster.real.judge import eventually
 from tests.cluster.real.large import compact
 from tests.cluster.real.recoveries import wait_until_shipped, write_followed_backup
 from tests.cluster.real.writer import Writer
-from tests.support.bad_sync import Team
+from tests.support.bad_sync import SyncedTeam
 from tests.support.driver.real import RealDriver
 from tests.support.journal_commands import begins
 from tests.support.lab_follower import running_follower
@@ -37,7 +37,7 @@ def list_not_back(responder: RealDriver) -> set[str]:
     return {name for line in responder.lines() for name in line.get("data", {}).get("not_back", ())}
 
 
-def wait_for_rollouts(team: Team) -> None:
+def wait_for_rollouts(team: SyncedTeam) -> None:
     def find_unfinished() -> str:
         states = [team("rollout", "status", f"deployment/object-{number}", "--watch=false") for number in (0, 1)]
         return "".join(state for state in states if "successfully rolled out" not in state)
@@ -48,7 +48,7 @@ def wait_for_rollouts(team: Team) -> None:
 def test_revert(responder: RealDriver) -> None:
     lab, api = responder.lab, responder.api
     write_followed_backup(responder)
-    team = Team(api.kubectl, unique("team"), count=200).open()
+    team = SyncedTeam(api.kubectl, unique("team"), count=200).open()
     ledger = Ledger(api.kubectl, unique("ledger")).open()
     wait_for_rollouts(team)
     with running_follower(responder):
@@ -90,7 +90,7 @@ def test_revert(responder: RealDriver) -> None:
     api.kubectl("delete", f"pv/{ledger.name}", f"crd/{ledger.books}")
 
 
-def refuse_immutable_object(responder: RealDriver, team: Team) -> None:
+def refuse_immutable_object(responder: RealDriver, team: SyncedTeam) -> None:
     team.create_immutable("old")
     content, before = team.get(f"configmap/{EDITED}")["data"], responder.revision_shown()
     team.create_immutable("new")

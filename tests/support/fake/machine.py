@@ -26,8 +26,7 @@ from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 from tests.support.fake.files import TORN, Files, Program
 from tests.support.fake.shell import Shell, Step
 from tests.support.snapshot_file import keyspace
-from tests.support.wal import Files as LogFiles
-from tests.support.wal import put
+from tests.support.wal import LogFiles, put
 
 if TYPE_CHECKING:
     from tests.support.fake.world import World

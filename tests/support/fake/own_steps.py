@@ -51,7 +51,7 @@ class Note:
     """The manifests that are in place on all hosts."""
 
 
-class Ledger:
+class StepLedger:
     """Gives a world's hosts the programs ``env``, ``note`` and ``head``."""
 
     def __init__(self, world: World) -> None:

@@ -33,7 +33,7 @@ from runbook.runs.replicas import HostCopies
 from tests.support.fake.hosts import EngineKilled, FakeHosts, FaultInjector
 from tests.support.fake.leftovers import created, leftovers
 from tests.support.fake.moving_host import MovingHost
-from tests.support.fake.own_steps import Ledger
+from tests.support.fake.own_steps import StepLedger
 from tests.support.fake.world import OWNER, FakeHost, World
 
 RUN = "fake-20260409t140000z-0001"
@@ -89,7 +89,7 @@ class EncodedLine(Line):
 class FakeOperation(EtcdOperation):
     """No check reads the fake's snapshot, and no command runs on this machine."""
 
-    ledger: Ledger | None = None
+    ledger: StepLedger | None = None
     edits: PackedEdits = NOTHING_TO_EDIT
 
     def choose_edits(self) -> PackedEdits:
@@ -161,7 +161,7 @@ class Simulation:
     """By host, the paths of all files and directories before the run."""
     error: RunbookError | None = None
     moments: int = 0
-    ledger: Ledger | None = None
+    ledger: StepLedger | None = None
     """What the plan's own commands have done, if it has any."""
     edits: PackedEdits | None = None
     """What an engine finds if it chooses the edits now. None: the run has no steps for edits."""
@@ -170,7 +170,7 @@ class Simulation:
         self.world = World(self.plan)
         self.before = {host.name: frozenset(host.nodes) for host in self.world.hosts.values()}
         if self.plan.steps:
-            self.ledger = Ledger(self.world)
+            self.ledger = StepLedger(self.world)
         if self.plan.steps or self.edits:
             header = {"run": RUN, PROTECTS: bool(self.edits), **NO_OPTIONS.header_fields(self.plan)}
             MemoryJournal(FaultInjector(), self.lines).append("run", header)

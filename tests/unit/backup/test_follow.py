@@ -32,7 +32,7 @@ from runbook.stores.files import LocalStore
 from tests.support import wal
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namespace_json
 from tests.support.drills import Drills
-from tests.support.following import LocalMember, Site
+from tests.support.following import FollowedStore, LocalMember
 from tests.support.local_copies import with_copies
 from tests.support.members import Member, cluster
 from tests.support.mounts import unmounted_here
@@ -46,10 +46,10 @@ KEY, AT_ONCE = "/registry/configmaps/shop/a", {"base": "1s"}
 
 
 @pytest.fixture
-def site(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Site]:
+def site(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[FollowedStore]:
     with cluster(*getattr(request, "param", ())) as members:
         members[0].put(KEY)
-        yield Site(tmp_path, members)
+        yield FollowedStore(tmp_path, members)
 
 
 def failure(work: Callable[[], object]) -> tuple[int, str]:
@@ -58,7 +58,7 @@ def failure(work: Callable[[], object]) -> tuple[int, str]:
     return raised.value.code, raised.value.reference
 
 
-def assert_latest_is(site: Site, state: tuple[int, int]) -> None:
+def assert_latest_is(site: FollowedStore, state: tuple[int, int]) -> None:
     site.build()
     with site.members[0].restored() as new:
         assert new.state() == state
@@ -67,7 +67,7 @@ def assert_latest_is(site: Site, state: tuple[int, int]) -> None:
 @pytest.mark.parametrize(
     "site", [(1, "3.5"), *(pytest.param((1, v), marks=pytest.mark.long) for v in ("3.6", "3.7"))], indirect=True
 )
-def test_followers_that_take_turns_keep_one_exact_log(site: Site) -> None:
+def test_followers_that_take_turns_keep_one_exact_log(site: FollowedStore) -> None:
     first, work = site.follow(), Workload(site.members[0], 5)
     for ship in (first.run_round, site.follow, first.run_round, first.run_round):
         work.run(40, compact=False)
@@ -80,7 +80,7 @@ def test_followers_that_take_turns_keep_one_exact_log(site: Site) -> None:
         assert new.state() == (revision, work.hashes[revision])
 
 
-def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: Site) -> None:
+def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: FollowedStore) -> None:
     etcd, follower = site.members[0], site.follow()
     deleted = etcd.delete(KEY)
     follower.run_round()
@@ -98,7 +98,7 @@ def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: S
     assert failure(lambda: site.build(f"until={last + 1}")) == (3, "moment-outside-window")
 
 
-def test_a_faulty_snapshot_after_the_end_of_the_log_is_named_where_it_may_have_the_moment(site: Site) -> None:
+def test_a_faulty_snapshot_after_the_end_of_the_log_is_named_where_it_may_have_the_moment(site: FollowedStore) -> None:
     follower = site.follow()
     deleted = site.members[0].delete(KEY)
     follower.run_round()
@@ -116,7 +116,7 @@ def test_a_faulty_snapshot_after_the_end_of_the_log_is_named_where_it_may_have_t
             site.build(f"until={until}")
 
 
-def test_a_follower_warns_if_the_disk_of_its_store_is_not_mounted(site: Site, monkeypatch, capsys) -> None:
+def test_a_follower_warns_if_the_disk_of_its_store_is_not_mounted(site: FollowedStore, monkeypatch, capsys) -> None:
     unmounted_here(monkeypatch, site.home, site.shelf.path)
     site.follow()
     assert f"warning: on this machine, {site.shelf.path} is in /etc/fstab" in capsys.readouterr().out
@@ -125,7 +125,7 @@ def test_a_follower_warns_if_the_disk_of_its_store_is_not_mounted(site: Site, mo
         assert ["is not mounted" in one.saw for one in SnapshotChoice().judge(built, None, {})] == [True]
 
 
-def test_an_archived_log_is_replaced_by_a_new_one(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_archived_log_is_replaced_by_a_new_one(site: FollowedStore, monkeypatch: pytest.MonkeyPatch) -> None:
     site.follow()
     archived, read = [file.name for file in site.files(".log")], LocalStore.read
 
@@ -140,7 +140,7 @@ def test_an_archived_log_is_replaced_by_a_new_one(site: Site, monkeypatch: pytes
     assert (site.build()["revision"], len(site.files(".age"))) == (last, 2)
 
 
-def test_no_bad_segment_is_restored(site: Site) -> None:
+def test_no_bad_segment_is_restored(site: FollowedStore) -> None:
     follower, revisions = site.follow(), []
     for key in "abc":
         revisions.append(site.members[0].put(key))
@@ -165,7 +165,7 @@ def test_no_bad_segment_is_restored(site: Site) -> None:
 
 
 @pytest.mark.parametrize("site", [(3,)], indirect=True)
-def test_another_member_continues_the_log(site: Site) -> None:
+def test_another_member_continues_the_log(site: FollowedStore) -> None:
     follower = site.follow()
     assert follower.tail
     name = follower.tail.member.name
@@ -184,7 +184,7 @@ def test_another_member_continues_the_log(site: Site) -> None:
     assert site.build()["revision"] in last
 
 
-def test_an_empty_cluster_does_not_hide_the_log_and_a_restored_one_gets_a_base(site: Site) -> None:
+def test_an_empty_cluster_does_not_hide_the_log_and_a_restored_one_gets_a_base(site: FollowedStore) -> None:
     etcd, follower = site.members[0], site.follow()
     before = site.files("")
     etcd.kill()
@@ -203,7 +203,7 @@ def test_an_empty_cluster_does_not_hide_the_log_and_a_restored_one_gets_a_base(s
         assert site.build()["revision"] == new.state()[0] > 1000
 
 
-def test_a_base_stays_with_its_log_and_no_other_snapshot_hides_it(site: Site) -> None:
+def test_a_base_stays_with_its_log_and_no_other_snapshot_hides_it(site: FollowedStore) -> None:
     for _ in range(3):
         site.follow(follow=AT_ONCE)
         time.sleep(1)
@@ -227,7 +227,7 @@ def test_a_base_stays_with_its_log_and_no_other_snapshot_hides_it(site: Site) ->
     assert (site.files(".age"), len(site.files(saved.name)), site.build()["revision"]) == (bases[-1:], 1, last)
 
 
-def test_a_drill_restores_a_moment(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_drill_restores_a_moment(site: FollowedStore, monkeypatch: pytest.MonkeyPatch) -> None:
     eventually("etcd knows its version", site.members[0].has_cluster_version)
     drills, follower = Drills(site.home, monkeypatch), site.follow()
     times = [rfc3339(datetime.now(UTC) + timedelta(seconds=seconds)) for seconds in (10, 20, 30)]
@@ -242,7 +242,7 @@ def test_a_drill_restores_a_moment(site: Site, monkeypatch: pytest.MonkeyPatch) 
 
 
 @pytest.mark.long
-def test_the_log_crosses_files_and_a_purged_log_needs_a_new_base(site: Site) -> None:
+def test_the_log_crosses_files_and_a_purged_log_needs_a_new_base(site: FollowedStore) -> None:
     etcd, follower = site.members[0], site.follow()
 
     def fill_a_file() -> None:
@@ -265,7 +265,7 @@ def set_up(etcd: Member, uid: str = UID) -> None:
     etcd.put(CONFIG.decode())
 
 
-def test_an_empty_cluster_is_no_base_in_a_store_of_saved_snapshots(site: Site) -> None:
+def test_an_empty_cluster_is_no_base_in_a_store_of_saved_snapshots(site: FollowedStore) -> None:
     site.shelf.put(identity=Identity(True, True, UID))
     before = site.files("")
     assert failure(site.follow) == (3, "follow-other-history")
@@ -279,7 +279,7 @@ def test_an_empty_cluster_is_no_base_in_a_store_of_saved_snapshots(site: Site) -
     assert (len(site.files(".age")), site.build()["revision"]) == (1, site.members[0].state()[0])
 
 
-def test_a_cluster_that_was_restored_without_a_bump_gets_a_base(site: Site) -> None:
+def test_a_cluster_that_was_restored_without_a_bump_gets_a_base(site: FollowedStore) -> None:
     set_up(etcd := site.members[0])
     site.follow()
     site.build()
@@ -291,7 +291,7 @@ def test_a_cluster_that_was_restored_without_a_bump_gets_a_base(site: Site) -> N
         assert site.build()["revision"] == new.state()[0] < etcd.state()[0]
 
 
-def test_latest_verified_warns_of_a_newer_log(site: Site) -> None:
+def test_latest_verified_warns_of_a_newer_log(site: FollowedStore) -> None:
     def warnings() -> list[str]:
         return [
             one.id for one in select_snapshot(site.plan("latest=verified"), "again", io.StringIO()).snapshot.warnings
@@ -304,7 +304,7 @@ def test_latest_verified_warns_of_a_newer_log(site: Site) -> None:
     assert warnings() == ["newer-log"]
 
 
-def test_a_time_just_after_a_base_is_found_in_the_previous_log(site: Site) -> None:
+def test_a_time_just_after_a_base_is_found_in_the_previous_log(site: FollowedStore) -> None:
     def renew(seconds: int) -> int:
         at = rfc3339(datetime.now(UTC) + timedelta(seconds=seconds))
         return site.members[0].put("/registry/leases/a/b", json.dumps({"spec": {"renewTime": at}}))
@@ -335,7 +335,7 @@ def test_the_source_that_triage_chooses_brings_the_shipped_writes_back(site, mon
 
 
 @pytest.mark.parametrize("uid", [UID, OTHER_UID])
-def test_a_save_with_new_cluster_counts_for_the_follower(site: Site, uid: str) -> None:
+def test_a_save_with_new_cluster_counts_for_the_follower(site: FollowedStore, uid: str) -> None:
     set_up(etcd := site.members[0])
     site.follow()
     etcd.kill()
@@ -351,7 +351,9 @@ def test_a_save_with_new_cluster_counts_for_the_follower(site: Site, uid: str) -
     assert_latest_is(site, etcd.state())
 
 
-def test_a_running_follower_stores_nothing_more_for_a_key_that_the_plan_has_dropped(site: Site, monkeypatch) -> None:
+def test_a_running_follower_stores_nothing_more_for_a_key_that_the_plan_has_dropped(
+    site: FollowedStore, monkeypatch
+) -> None:
     (etcd,) = site.members
     login = {"knownHostsFile": "key.pub"}
     dropped = str(pyrage.x25519.Identity.generate().to_public())
@@ -371,7 +373,9 @@ def test_a_running_follower_stores_nothing_more_for_a_key_that_the_plan_has_drop
     assert_latest_is(site, etcd.state())
 
 
-def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(
+    site: FollowedStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
     eventually("etcd knows its version", site.members[0].has_cluster_version)
     drills = Drills(site.home, monkeypatch)
     follower = site.follow()
@@ -386,7 +390,9 @@ def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(site: Site, mon
 
 
 @pytest.mark.parametrize(("ending", "recent"), [(".log", 128), (".log", 1), (".age", 128)])
-def test_a_log_that_cannot_be_restored_is_reported_and_replaced(site: Site, monkeypatch, ending, recent) -> None:
+def test_a_log_that_cannot_be_restored_is_reported_and_replaced(
+    site: FollowedStore, monkeypatch, ending, recent
+) -> None:
     monkeypatch.setattr("runbook.members.followed.read_back.RECENT_SEGMENTS", recent)
     follower = site.follow()
     for key in "abc":
@@ -406,7 +412,7 @@ def test_a_log_that_cannot_be_restored_is_reported_and_replaced(site: Site, monk
     assert site.build()["revision"] == revision
 
 
-def test_shipping_does_not_count_while_latest_is_refused(site: Site) -> None:
+def test_shipping_does_not_count_while_latest_is_refused(site: FollowedStore) -> None:
     follower = site.follow()
     site.shelf.put(now=datetime.now(UTC) + timedelta(days=365), cluster="prod")
     follower.sync_with_store()

@@ -18,8 +18,9 @@ from runbook.backup.follow.plan_file import WatchedPlanFile
 from runbook.base.errors import HostLocked, RunbookError, Unavailable
 from runbook.members.remote_reader import Unreadable
 from tests.support.backup_plan import make_backup_plan
-from tests.support.following import LocalMember, Site
-from tests.support.healthy_cluster import NODES, FakeClock, manifest
+from tests.support.fake.clock import FakeClock
+from tests.support.following import FollowedStore, LocalMember
+from tests.support.healthy_cluster import NODES, manifest
 from tests.support.members import cluster
 from tests.support.memory_store import MemoryStore
 
@@ -90,7 +91,7 @@ def test_the_follower_takes_the_data_directory_from_the_manifest(tmp_path: Path)
 def test_no_base_is_taken_during_an_outage(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with cluster(1) as members:
         members[0].put("/registry/pods/a/b")
-        follower = Site(tmp_path, members).follower()
+        follower = FollowedStore(tmp_path, members).follower()
         with mock.patch.object(LocalMember, "require_no_outage", side_effect=LOCKED):
             for _ in range(3):
                 with pytest.raises(HostLocked):

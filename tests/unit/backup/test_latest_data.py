@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from tests.support.drills import Drills
-from tests.support.following import Site
+from tests.support.following import FollowedStore
 from tests.support.members import cluster
 from tests.support.patience import eventually
 
@@ -19,7 +19,7 @@ def site(tmp_path, monkeypatch):
     with cluster() as members:
         members[0].put(KEY)
         eventually("etcd knows its version", members[0].has_cluster_version)
-        yield Site(tmp_path, members)
+        yield FollowedStore(tmp_path, members)
 
 
 def test_a_backup_plan_means_what_latest_restores_and_a_bare_store_its_newest_snapshot(site, monkeypatch):

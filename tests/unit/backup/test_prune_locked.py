@@ -11,7 +11,7 @@ from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.sidecar import SUFFIX, segment_name
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
-from tests.support.mock_store import Answer, error, running_mock_store
+from tests.support.mock_store import StoreAnswer, error, running_mock_store
 from tests.support.objects import run_for_json
 from tests.support.snapshot_file import keyspace, snapshot
 
@@ -62,8 +62,8 @@ def test_a_fresh_snapshot_is_not_read_again_if_others_stay(mock, names):
     [
         ("gs", RETAINED),
         ("gs", error(403, "AccessDenied", "Object 'b/p/a' is under active Temporary hold and cannot be deleted")),
-        ("az", Answer(409, "This operation is not permitted as the blob is immutable due to a policy.")),
-        ("az", Answer(409, "Conflict")),
+        ("az", StoreAnswer(409, "This operation is not permitted as the blob is immutable due to a policy.")),
+        ("az", StoreAnswer(409, "Conflict")),
         ("s3", error(400, "InvalidRequest", "Object is WORM protected and cannot be overwritten")),
         ("s3", error(403, "AccessDenied", "Access Denied because object protected by object lock.")),
     ],

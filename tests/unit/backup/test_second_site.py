@@ -17,7 +17,7 @@ from runbook.planfile.load import load
 from runbook.stores import hold
 from runbook.stores.files import LocalStore
 from tests.support.backup_plan import make_backup_plan
-from tests.support.following import Site
+from tests.support.following import FollowedStore
 from tests.support.members import cluster
 from tests.support.mock_store import running_mock_store
 from tests.support.shipped_logs import History
@@ -60,7 +60,7 @@ def test_a_copy_gives_the_same_bytes_for_every_moment_with_signatures_required(t
     with cluster() as members:
         etcd = members[0]
         etcd.put(KEY)
-        site = Site(tmp_path, members)
+        site = FollowedStore(tmp_path, members)
         follower = site.follow()
         early = etcd.put("early")
         follower.run_round()

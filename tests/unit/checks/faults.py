@@ -40,17 +40,17 @@ from tests.support import unit_answers as units
 from tests.support import unit_repairs as repair_unit
 from tests.support.acting import run
 from tests.support.broken_clusters import etcd_yaml, no_etcd
-from tests.support.check_cases import Case, read_case
+from tests.support.check_cases import CheckCase, read_case
 from tests.support.discovered_hosts import IPS
 from tests.support.encrypted_snapshots import HELD
+from tests.support.fake.clock import FakeClock
 from tests.support.foreign_programs import ARM64
 from tests.support.healthy_cluster import (
     NODES,
     PLAN,
     RUN_INPUTS,
     Change,
-    FakeClock,
-    FakeHosts,
+    HealthyHosts,
     b64,
     certificate,
     change_answer,
@@ -115,7 +115,7 @@ class Fault:
 
 
 @dataclass(kw_only=True)
-class FaultyHosts(FakeHosts):
+class FaultyHosts(HealthyHosts):
     answer: Callable[[Target, Command], Result | None]
 
     def _answer(self, target: Target, command: Command) -> Result:
@@ -143,7 +143,7 @@ def of_case(path: Path) -> Fault:
 
 
 def on_m2(plan: Plan, **differences: Mapping) -> Fault:
-    return Fault(plan, [Case(hosts={"m2": differences}).change])
+    return Fault(plan, [CheckCase(hosts={"m2": differences}).change])
 
 
 def edited_unit(edit: units.Edit, plan: Plan = units.PLAN) -> Fault:
@@ -214,7 +214,7 @@ def edited_settings(old: str, new: str) -> Fault:
 def changed_status(entries: str, edits: Mapping[str, object]) -> Fault:
     """All members have applied the same entry, and m2 says this of itself."""
     applied = {"answers": {STATUS: {"json": {"0/Status/raftAppliedIndex": 8}}}}
-    case = Case(hosts={"all": applied, "m2": {"answers": {STATUS: {"json": edits}}}})
+    case = CheckCase(hosts={"all": applied, "m2": {"answers": {STATUS: {"json": edits}}}})
     return Fault(repair(entries), [case.change])
 
 
@@ -239,7 +239,7 @@ def on_a_cluster_in_use(entries: str, *changes: Change) -> Fault:
 
 def unlisted_peer(_: FaultSetup) -> Fault:
     case, _plan = read_case(CASES / "peers/running-member.yaml")
-    return Fault(moving.plan(nodes=1), [Case(hosts={"m1": case.hosts["m2"]}).change])
+    return Fault(moving.plan(nodes=1), [CheckCase(hosts={"m1": case.hosts["m2"]}).change])
 
 
 def newcomer_without_its_address(bench: FaultSetup) -> Fault:
@@ -254,7 +254,7 @@ def newcomer_without_its_address(bench: FaultSetup) -> Fault:
 
 
 def former_manifest(change: tuple[str, str], bench: FaultSetup) -> Fault:
-    machine = former.Machine(bench.directory)
+    machine = former.EditedHost(bench.directory)
     machine.edit("now", "etcd", former.TYPO)
     machine.edit("former", "etcd", change)
     target = machine.target()
@@ -265,7 +265,7 @@ def former_manifest(change: tuple[str, str], bench: FaultSetup) -> Fault:
     return Fault(target.plan, answer=answer, inputs=target.inputs)
 
 
-def with_data(bench: FaultSetup, plan: Plan, log: wal.Files) -> Fault:
+def with_data(bench: FaultSetup, plan: Plan, log: wal.LogFiles) -> Fault:
     """Every host has this log, and a database with a Secret. They are real files, which the real scripts read."""
     data = bench.directory / "etcd"
     for name in ("wal", "snap"):
@@ -330,7 +330,7 @@ def workload_without_pods(_: FaultSetup) -> Fault:
 
 STATUS = "etcdctl endpoint status -w json"
 BAD_VARIABLE = ("    image: ", "    env: [{name: ETCD_MAX_REQUEST_BYTES, value: 10k}]\n    image: ")
-STRANGER_ON_A_PORT = Case(hosts={"m2": REPAIR_FAULTS["port"][1]}).change
+STRANGER_ON_A_PORT = CheckCase(hosts={"m2": REPAIR_FAULTS["port"][1]}).change
 FULL_DISK = {disks.READ_DISKS_SCRIPT.name: {"replace": {"2000000": "1"}}}
 FENCED = {manifest_files.READ_SCRIPT.name: {"append": f"fenced {b64('etcd.yaml')} \n"}}
 NO_STATUS = "Failed to get the status of endpoint https://m3:2379 (context deadline exceeded)"
@@ -419,7 +419,8 @@ GUARDED = {
     "reissuable": Row(
         "is not the key of that CA",
         lambda _: Fault(
-            repair("reissueCertificates: m2"), [Case(hosts={"all": {"certificates": {"ca.key": "missing\n"}}}).change]
+            repair("reissueCertificates: m2"),
+            [CheckCase(hosts={"all": {"certificates": {"ca.key": "missing\n"}}}).change],
         ),
     ),
     "moves-alone": Row("is not in the plan, but it is running", unlisted_peer),

@@ -10,7 +10,7 @@ from runbook.model.finding import Severity
 from runbook.model.step import Result, Target
 from runbook.operate.nodes.changed_manifests import Manifest, find_problems
 from tests.support.broken_clusters import api_yaml
-from tests.support.healthy_cluster import NODES, PLAN, RUN_INPUTS, FakeHosts, change_answer, findings, four_manifests
+from tests.support.healthy_cluster import NODES, PLAN, RUN_INPUTS, HealthyHosts, change_answer, findings, four_manifests
 
 BALANCER = "10.0.1.100:12379"
 ALIVE, DEAD, UNKNOWN = "member {url} {name}", "refused {url} -", ""
@@ -52,7 +52,7 @@ def test_an_accepted_manifest_may_keep_its_balancer(knock: int, is_new: bool, bl
     api = saved["kube-apiserver.yaml"].replace(b"127.0.0.1:2379", BALANCER.encode())
     current = saved | {"kube-apiserver.yaml": api}
     manifests = [Manifest("m1", name, text, saved[name] if is_new else text) for name, text in current.items()]
-    hosts = FakeHosts(
+    hosts = HealthyHosts(
         PLAN, [change_answer(REACH_SCRIPT, lambda *_: Result(0, f"{knock} {BALANCER.replace(':', ' ')} \n"), on="")]
     )
     assert bool(find_problems(PLAN, Target(PLAN, RUN_INPUTS, NODES[0]), manifests, hosts)) is blocks

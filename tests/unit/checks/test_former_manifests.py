@@ -15,7 +15,7 @@ from runbook.planfile.problems import PlanErrors
 from runbook.procedures.registry import procedure_for_plan
 from runbook.supervisors.kubeadm.reverting import exchange
 from tests.support import repair_plans
-from tests.support.former_manifests import SMALL_QUOTA, TYPO, Machine, flag
+from tests.support.former_manifests import SMALL_QUOTA, TYPO, EditedHost, flag
 from tests.support.member_listings import listing
 from tests.support.repair_quorum import status
 
@@ -28,7 +28,7 @@ KEYS = flag("--encryption-provider-config=/etc/kubernetes/pki/keys.yaml")
 
 @pytest.fixture
 def machine(tmp_path):
-    return Machine(tmp_path)
+    return EditedHost(tmp_path)
 
 
 BY_VARIABLE = ("    image:", "    env: [{name: ETCD_FORCE_NEW_CLUSTER, value: 'true'}]\n    image:")

@@ -22,8 +22,9 @@ from runbook.runs.directory import all_runs
 from tests.support import repair_plans
 from tests.support.driver.base import TypedCommand
 from tests.support.driver.fake import FakeDriver
+from tests.support.fake.clock import FakeClock
 from tests.support.golden import golden
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, FakeHosts, change_answer, fixed_answer
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, HealthyHosts, change_answer, fixed_answer
 from tests.support.manifest_edits import edit
 from tests.support.patching import everywhere
 from tests.unit.checks import faults
@@ -194,7 +195,7 @@ def test_an_ignored_finding_does_not_hide_that_its_host_fell_silent() -> None:
         def judge(self, *_) -> Iterator[Finding]:
             yield self.blocks("m2", "the others cannot reach it", "open the port")
 
-    hosts = FakeHosts(PLAN, [lambda target, _, healthy: Result(None) if target.name == "m2" else healthy])
+    hosts = HealthyHosts(PLAN, [lambda target, _, healthy: Result(None) if target.name == "m2" else healthy])
     checks = CheckList("two", (Guess(), CAN_BLOCK["other-jobs"]))
     targets = [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes]
     results = inspect(checks, PLAN, RUN_INPUTS.ignoring(["guess"]), hosts, targets, FakeClock())

@@ -23,12 +23,12 @@ from runbook.survey.facts.kubelet import Daemon, Kubelet
 from runbook.survey.facts.machine import MachineFacts
 from tests.support import deleted_shop, repair_plans
 from tests.support.check_lists import LISTS
+from tests.support.fake.clock import FakeClock
 from tests.support.guard_table import GROUPS, _repair_plans
 from tests.support.healthy_cluster import (
     PLAN,
     RUN_INPUTS,
-    FakeClock,
-    FakeHosts,
+    HealthyHosts,
     change_answer,
     fixed_answer,
     not_ok,
@@ -37,7 +37,7 @@ from tests.support.healthy_cluster import (
 from tests.support.stored_bundles import bundle
 
 
-class Hosts(FakeHosts):
+class Hosts(HealthyHosts):
     """A question that these hosts cannot answer for such a plan fails."""
 
     def _answer(self, n, command):

@@ -28,6 +28,7 @@ from runbook.survey.facts.machine import MachineFacts, clock_offset
 from tests.support.broken_clusters import no_etcd, with_data_directory, with_free_space, with_lock, with_manifests
 from tests.support.check_lists import all_checks
 from tests.support.encrypted_snapshots import encrypted
+from tests.support.fake.clock import FakeClock
 from tests.support.golden import golden
 from tests.support.healthy_cluster import (
     DB,
@@ -36,8 +37,7 @@ from tests.support.healthy_cluster import (
     RUN,
     RUN_INPUTS,
     SSH,
-    FakeClock,
-    FakeHosts,
+    HealthyHosts,
     change_answer,
     findings,
     fixed_answer,
@@ -121,7 +121,7 @@ def test_an_unknown_host_key_is_reported_with_the_command_that_adds_it() -> None
     unknown = Result(
         None, trouble=HostFailure("no entry", HostFailureCause.KEY_UNKNOWN, compare=scan, fix=f"{scan} >> known")
     )
-    hosts = FakeHosts(plan, [change_answer("id", lambda _n, _r: unknown, on="m1")])
+    hosts = HealthyHosts(plan, [change_answer("id", lambda _n, _r: unknown, on="m1")])
     (finding,) = [
         each_finding for each_finding in not_ok(findings(plan=plan, hosts=hosts)) if each_finding.host == "m1"
     ]
@@ -255,7 +255,7 @@ def test_the_suggested_bump_is_enough_and_round() -> None:
 
 
 def test_all_questions_are_read_only_and_each_is_asked_once() -> None:
-    hosts = FakeHosts(PLAN)
+    hosts = HealthyHosts(PLAN)
     findings(hosts=hosts)
     assert len(hosts.asked) == 5  # connections, clocks, everything else, and twice what follows from the answers
     for asks in hosts.asked:

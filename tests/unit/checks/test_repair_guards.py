@@ -14,17 +14,10 @@ from runbook.cluster import certificates
 from runbook.cluster.kubeadm_certificates import advise_reissue
 from runbook.lab.pki import SERVER, Authority
 from runbook.model.step import Result, Target
-from tests.support.check_cases import Case
+from tests.support.check_cases import CheckCase
 from tests.support.check_lists import LISTS
-from tests.support.healthy_cluster import (
-    NODES,
-    RUN_INPUTS,
-    FakeClock,
-    FakeHosts,
-    four_manifests,
-    healthy_answer,
-    not_ok,
-)
+from tests.support.fake.clock import FakeClock
+from tests.support.healthy_cluster import NODES, RUN_INPUTS, HealthyHosts, four_manifests, healthy_answer, not_ok
 from tests.support.repair_faults import FAULTS, STARTS
 from tests.support.repair_plans import plan
 
@@ -35,7 +28,7 @@ def found(entries: str, checks: set[str], *changes) -> list:
     test_plan = plan(entries)
     targets = [Target(test_plan, RUN_INPUTS, node) for node in test_plan.nodes]
     asked = LISTS["repair"].only(lambda check: check.id() in checks)
-    return not_ok(inspect(asked, test_plan, RUN_INPUTS, FakeHosts(test_plan, changes), targets, FakeClock()))
+    return not_ok(inspect(asked, test_plan, RUN_INPUTS, HealthyHosts(test_plan, changes), targets, FakeClock()))
 
 
 def blocks(entries: str, fault: str) -> bool:
@@ -49,7 +42,7 @@ def blocks(entries: str, fault: str) -> bool:
     check, differs, _ = FAULTS[fault]
     blocking = [
         finding
-        for finding in found(entries, {check}, Case(hosts={"m2": differs}).change, down)
+        for finding in found(entries, {check}, CheckCase(hosts={"m2": differs}).change, down)
         if finding.severity == "blocks"
     ]
     assert {finding.host for finding in blocking} <= {"m2"}, blocking

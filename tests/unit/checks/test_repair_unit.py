@@ -11,6 +11,7 @@ from runbook.model.step import Command, Result, Target
 from runbook.supervisors.systemd import scripts
 from tests.support import healthy_cluster as healthy
 from tests.support.discovered_hosts import IPS
+from tests.support.fake.clock import FakeClock
 from tests.support.unit_repairs import OTHER_DATA, PLAN, REFUSED
 from tests.support.units import kubespray
 
@@ -34,5 +35,5 @@ def test_only_predictions_are_ignored(monkeypatch: pytest.MonkeyPatch, edits, ig
     inputs = healthy.RUN_INPUTS.ignoring(["repair-unit"])
     targets = [Target(PLAN, inputs, node) for node in PLAN.nodes]
     checks = CheckList("alone", (RepairUnit(),))
-    findings = inspect(checks, PLAN, inputs, healthy.FakeHosts(PLAN, []), targets, healthy.FakeClock())
+    findings = inspect(checks, PLAN, inputs, healthy.HealthyHosts(PLAN, []), targets, FakeClock())
     assert [finding.ignored for finding in healthy.not_ok(findings)] == ignored

@@ -7,7 +7,7 @@ import pytest
 
 from runbook.etcd_files.format.defragmented_size import DefragmentedSize
 from runbook.model.finding import OLD_CLUSTER_INFO, Severity
-from tests.support.check_cases import Case
+from tests.support.check_cases import CheckCase
 from tests.support.healthy_cluster import certificate
 from tests.support.snapshot_content import POD, findings_of_check, plan_with_history
 from tests.support.snapshot_roots import with_roots
@@ -25,7 +25,7 @@ def test_a_snapshot_above_the_quota_blocks_unless_defragmentation_will_shrink_it
     tmp_path, keys, alarm, severity
 ):
     history = [(number + 2, POD + b"%d" % (number % keys), bytes(10_000)) for number in range(20)]
-    hosts = Case(hosts={"all": {"manifests": SMALL_QUOTA}})
+    hosts = CheckCase(hosts={"all": {"manifests": SMALL_QUOTA}})
     findings = findings_of_check("Quota", hosts.change, plan=plan_with_history(tmp_path, history, alarm=alarm))
     assert {finding.severity for finding in findings} == {severity}
 
@@ -40,7 +40,7 @@ def test_the_estimate_counts_whole_pages():
 def blocks(plan):
     subjects = {"/server.crt": "server", "/healthcheck-client.crt": "probe", "/apiserver-etcd-client.crt": "api"}
     files = {path: {"names": "DNS:m1", "subject": subject} for path, subject in subjects.items()}
-    findings = findings_of_check("SnapshotUsers", Case(hosts={"all": {"certificates": files}}).change, plan=plan)
+    findings = findings_of_check("SnapshotUsers", CheckCase(hosts={"all": {"certificates": files}}).change, plan=plan)
     return [finding for finding in findings if finding.host == "m1" and finding.severity is Severity.BLOCKS]
 
 

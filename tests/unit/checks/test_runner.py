@@ -16,17 +16,9 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from tests.support.broken_clusters import with_lock
+from tests.support.fake.clock import FakeClock
 from tests.support.golden import golden
-from tests.support.healthy_cluster import (
-    PLAN,
-    RUN_INPUTS,
-    Change,
-    FakeClock,
-    FakeHosts,
-    change_answer,
-    findings,
-    plain_argv,
-)
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, Change, HealthyHosts, change_answer, findings, plain_argv
 
 READ = Command(("id", "-u"), 5, changes=False)
 
@@ -61,14 +53,14 @@ class Blind(Quiet, LookingCheck[str], id="Blind"):
         raise OSError("disk")
 
 
-def survey(*checks: Check, hosts: FakeHosts | None = None) -> list[Finding]:
+def survey(*checks: Check, hosts: HealthyHosts | None = None) -> list[Finding]:
     targets = [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes]
-    return inspect(CheckList("toys", checks), PLAN, RUN_INPUTS, hosts or FakeHosts(PLAN), targets, FakeClock())
+    return inspect(CheckList("toys", checks), PLAN, RUN_INPUTS, hosts or HealthyHosts(PLAN), targets, FakeClock())
 
 
 def test_an_answer_that_got_lost_blocks_once_for_its_host() -> None:
     lost = change_answer("id", lambda _n, _r: Result(None, err="connection reset"))
-    reported_findings = survey(Quiet(), Second(), hosts=FakeHosts(PLAN, [lost]))
+    reported_findings = survey(Quiet(), Second(), hosts=HealthyHosts(PLAN, [lost]))
     blocked = [finding for finding in reported_findings if finding.severity is Severity.BLOCKS]
     assert [(finding.check, finding.host) for finding in blocked] == [("Quiet", "m2")]
     assert "connection reset" in blocked[0].saw
@@ -84,7 +76,7 @@ def test_a_check_that_raises_an_exception_blocks(check: Check) -> None:
 
 
 def test_what_two_checks_ask_is_asked_once() -> None:
-    hosts = FakeHosts(PLAN)
+    hosts = HealthyHosts(PLAN)
     assert len(survey(Quiet(), Second(), hosts=hosts)) == 6
     assert [list(asks.values()) for asks in hosts.asked] == [[[READ], [READ], [READ]]]
 
@@ -119,7 +111,7 @@ def late(times: int) -> Change:
 
 
 def test_a_question_that_timed_out_is_asked_again_before_it_blocks() -> None:
-    hosts = FakeHosts(PLAN, [late(1)])
+    hosts = HealthyHosts(PLAN, [late(1)])
     reported_findings = survey(Strict(), Second(), hosts=hosts)
     assert [finding.severity for finding in reported_findings] == [Severity.OK] * 6
     assert hosts.asked[1] == {"m2": [replace(READ, timeout=15)]}
@@ -127,7 +119,7 @@ def test_a_question_that_timed_out_is_asked_again_before_it_blocks() -> None:
 
 
 def test_a_question_that_times_out_twice_blocks() -> None:
-    reported_findings = survey(Strict(), hosts=FakeHosts(PLAN, [late(2)]))
+    reported_findings = survey(Strict(), hosts=HealthyHosts(PLAN, [late(2)]))
     assert [
         (finding.host, finding.severity) for finding in reported_findings if finding.severity is not Severity.OK
     ] == [("m2", Severity.BLOCKS)]
@@ -136,7 +128,7 @@ def test_a_question_that_times_out_twice_blocks() -> None:
 @pytest.mark.parametrize("check", [Lenient(), Waiting()])
 def test_a_late_answer_that_blocks_nothing_holds_nobody_up(check: Check) -> None:
     """Nor where the check is asked again by itself, until its time is over."""
-    hosts = FakeHosts(PLAN, [late(1)])
+    hosts = HealthyHosts(PLAN, [late(1)])
     survey(check, hosts=hosts)
     assert all(command == READ for asks in hosts.asked for commands in asks.values() for command in commands)
 
@@ -151,7 +143,7 @@ def test_a_check_that_may_still_pass_is_repeated_even_after_a_slow_first_pass(fa
         return left.pop() if left else result
 
     hosts, targets = (
-        FakeHosts(PLAN, [change_answer("id", slowly)]),
+        HealthyHosts(PLAN, [change_answer("id", slowly)]),
         [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes],
     )
     reported_findings = inspect(CheckList("toys", (Waiting(),)), PLAN, RUN_INPUTS, hosts, targets, clock)
@@ -229,7 +221,7 @@ def test_slow_local_work_of_a_check_runs_while_the_hosts_are_asked() -> None:
         slow.asked.set()
         return result
 
-    reported_findings = survey(slow, SlowAndBlind(), hosts=FakeHosts(PLAN, [asked]))
+    reported_findings = survey(slow, SlowAndBlind(), hosts=HealthyHosts(PLAN, [asked]))
     assert [finding.saw for finding in reported_findings if finding.check == "Slow"] == ["True"]
     (failed,) = [
         finding
@@ -243,7 +235,7 @@ def test_slow_local_work_of_a_check_runs_while_the_hosts_are_asked() -> None:
 def test_where_another_run_holds_a_host_nothing_else_is_asked() -> None:
     """It may be in its outage: whoever begins a second run is told at once whose it is."""
     theirs = with_lock('{"run": "prod-20260401t000000z-ffff", "holder": "ada@desk", "since": "x"}')
-    hosts = FakeHosts(PLAN, [theirs])
+    hosts = HealthyHosts(PLAN, [theirs])
     reported_findings = findings(hosts=hosts)
     assert {
         (finding.check, finding.severity) for finding in reported_findings if finding.severity is not Severity.OK
@@ -267,7 +259,7 @@ class Opening(Quiet, id="Opening"):
 def test_progress_is_reported_before_each_stage_of_the_checks() -> None:
     """Whoever did not answer at the first is named at the next, and is not waited for again."""
     messages: list[str] = []
-    hosts = FakeHosts(PLAN, [change_answer("id", lambda _n, _r: Result(None, err="no route"))])
+    hosts = HealthyHosts(PLAN, [change_answer("id", lambda _n, _r: Result(None, err="no route"))])
     targets = [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes]
     inspect(
         CheckList("toys", (Opening(), Quiet(), Second())),

@@ -18,8 +18,8 @@ from tests.support.check_facts import survey_answers
 from tests.support.healthy_cluster import (
     PLAN,
     RUN_INPUTS,
-    FakeHosts,
     Fetching,
+    HealthyHosts,
     change_answer,
     findings,
     fixed_answer,
@@ -151,7 +151,7 @@ def test_a_later_look_asks_the_members_that_the_first_has_found(tmp_path, group,
     (silent,) = findings_of_check(plan=with_members(tmp_path, OURS, OUTSIDE))
     earlier_look = EarlierLook(named_members=json.loads(json.dumps(silent.data[NAMED_MEMBERS])), is_data_unchanged=True)
     inputs = replace(RUN_INPUTS, earlier_look=earlier_look, without_snapshot=True)
-    hosts = FakeHosts(PLAN, changes)
+    hosts = HealthyHosts(PLAN, changes)
     later = [finding for finding in findings(group=group, inputs=inputs, hosts=hosts) if finding.check == check]
     assert any(finding.is_blocking for finding in later) == blocks
     commands = [command for asked in hosts.asked for on_host in asked.values() for command in on_host]

@@ -12,7 +12,8 @@ from runbook.model.step import RunInputs, Target
 from runbook.planfile import load as planfile
 from tests.support import repair_plans
 from tests.support.check_cases import read_case
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, healthy_answer
+from tests.support.fake.clock import FakeClock
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, healthy_answer
 from tests.support.survey_cases import facts_of
 
 CHECK = ServicesStart()

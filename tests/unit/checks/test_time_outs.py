@@ -8,7 +8,8 @@ from runbook.model.step import Result, Target
 from runbook.model.timeouts import NO_SERVER_ANSWER_EXIT_CODE
 from tests.support.check_cases import command_names
 from tests.support.check_lists import all_checks
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, FakeHosts, findings, not_ok, plain_argv
+from tests.support.fake.clock import FakeClock
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, HealthyHosts, findings, not_ok, plain_argv
 
 TARGETS = [Target(PLAN, RUN_INPUTS, node) for node in PLAN.nodes]
 WAITED = Result(1, err="context deadline exceeded")
@@ -19,10 +20,10 @@ WAITED = Result(1, err="context deadline exceeded")
 )
 @pytest.mark.parametrize("code", [124, 137])
 def test_no_check_passes_if_one_of_its_commands_times_out_or_is_killed(check, code):
-    well = FakeHosts(PLAN)
+    well = HealthyHosts(PLAN)
     inspect(CheckList("", (check,)), PLAN, RUN_INPUTS, well, TARGETS, FakeClock())
     for slow in (command_names(command) for asks in well.asked for command in asks.get("m1", ())):
-        hosts = FakeHosts(
+        hosts = HealthyHosts(
             PLAN, [lambda _, command, result, slow=slow: Result(code) if command_names(command) & slow else result]
         )
         assert any(

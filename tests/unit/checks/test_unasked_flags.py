@@ -8,7 +8,7 @@ from runbook.model.plan import FreshHosts
 from runbook.model.step import Target
 from runbook.operate.nodes.changed_manifests import Manifest, find_problems
 from runbook.supervisors.kubeadm import control_plane, fit
-from tests.support.healthy_cluster import NODES, PLAN, RUN_INPUTS, FakeHosts, four_manifests
+from tests.support.healthy_cluster import NODES, PLAN, RUN_INPUTS, HealthyHosts, four_manifests
 from tests.support.stored_bundles import bundle
 
 GOOD = four_manifests(NODES[0])
@@ -21,7 +21,7 @@ def severities_for_the_flag(findings):
 
 def test_a_doubtful_flag_in_an_accepted_manifest_warns():
     manifests = [Manifest("m1", name, BAD[name].encode(), GOOD[name].encode()) for name in GOOD]
-    findings = find_problems(PLAN, Target(PLAN, RUN_INPUTS, NODES[0]), manifests, FakeHosts(PLAN))
+    findings = find_problems(PLAN, Target(PLAN, RUN_INPUTS, NODES[0]), manifests, HealthyHosts(PLAN))
     assert severities_for_the_flag(findings) == ["warns"]
 
 

@@ -25,7 +25,7 @@ from tests.support.healthy_cluster import (
     PLAN,
     RUN_INPUTS,
     Change,
-    FakeHosts,
+    HealthyHosts,
     change_answer,
     findings,
     fixed_answer,
@@ -145,7 +145,7 @@ def test_a_peer_port_that_listens_blocks_too(source: str) -> None:
 
 
 def test_every_address_is_asked_as_it_is_written() -> None:
-    hosts = FakeHosts(PLAN, [with_listed_members(M4), named("https://10.0.1.13:12380,m4=http://[fd00::13]:2380")])
+    hosts = HealthyHosts(PLAN, [with_listed_members(M4), named("https://10.0.1.13:12380,m4=http://[fd00::13]:2380")])
     findings(hosts=hosts)
     asked = [
         plain_argv(each_command) for asks in hosts.asked for commands in asks.values() for each_command in commands

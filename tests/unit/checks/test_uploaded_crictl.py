@@ -12,7 +12,7 @@ from runbook.model.finding import Severity
 from runbook.model.plan import Tools
 from runbook.model.step import Command, Result, Target
 from tests.support import healthy_cluster
-from tests.support.healthy_cluster import PLAN, FakeHosts, change_answer, findings, fixed_answer, not_ok
+from tests.support.healthy_cluster import PLAN, HealthyHosts, change_answer, findings, fixed_answer, not_ok
 from tests.support.uploaded_crictl import UPLOADS
 
 
@@ -28,7 +28,7 @@ def test_the_run_may_begin(tmp_path: Path) -> None:
     ]
 
 
-class Prepared(FakeHosts):
+class Prepared(HealthyHosts):
     def _answer(self, target: Target, command: Command) -> Result:
         return (
             Result(0, "etcd Version: 3.5.24")

@@ -26,7 +26,7 @@ from tests.support.healthy_cluster import (
     RUN_INPUTS,
     SERVED,
     Change,
-    FakeHosts,
+    HealthyHosts,
     change_answer,
     findings,
     fixed_answer,
@@ -122,7 +122,7 @@ def test_absent_nodes_are_not_missed() -> None:
         change_answer("status", fixed_answer(status_json(PLAN, ["m1", "m3"])), on=""),
         change_answer(etcd.HASHES_SCRIPT, fixed_answer(hash_json(PLAN, (7, 7), absent=["m2"])), on=""),
     )
-    hosts = FakeHosts(PLAN, changes, silent=["m2"])
+    hosts = HealthyHosts(PLAN, changes, silent=["m2"])
     reported_findings = findings(group="verify", inputs=inputs, hosts=hosts)
     assert not_ok(reported_findings) == []
     golden(*(finding.saw for finding in reported_findings if finding.check == "NodesReady"))
@@ -177,7 +177,7 @@ def test_pods_are_matched_to_a_member_by_its_host_and_not_by_its_name(
 def test_an_absent_member_s_node_is_known_by_its_address() -> None:
     plan = renamed("etcd-1", "etcd-2", "etcd-3")
     changes = [change_answer("/api/v1/nodes?limit=20", fixed_answer(nodes_json(edit=not_ready)), on="")]
-    hosts = FakeHosts(plan, changes, silent=["etcd-2"])
+    hosts = HealthyHosts(plan, changes, silent=["etcd-2"])
     reported_findings = findings(group="verify", plan=plan, inputs=replace(RUN_INPUTS, absent=("etcd-2",)), hosts=hosts)
     assert [finding for finding in not_ok(reported_findings) if finding.check == "NodesReady"] == []
 
@@ -188,7 +188,7 @@ def test_an_absent_node_s_log_does_not_explain_why_another_is_not_ready() -> Non
         not_ready(items[2:])
 
     changes = [change_answer("/api/v1/nodes?limit=20", fixed_answer(nodes_json(edit=worker_too)), on="")]
-    hosts = FakeHosts(PLAN, changes, silent=["m2"])
+    hosts = HealthyHosts(PLAN, changes, silent=["m2"])
     reported_findings = findings(group="verify", inputs=replace(RUN_INPUTS, absent=("m2",)), hosts=hosts)
     (late,) = [finding for finding in not_ok(reported_findings) if finding.check == "NodesReady"]
     assert "w1" in late.saw
@@ -208,7 +208,7 @@ def test_a_failed_verification_is_retried_until_it_passes() -> None:
 
 
 def test_a_failing_verification_is_retried_only_a_limited_number_of_times() -> None:
-    hosts = FakeHosts(PLAN, [change_answer("/api/v1/nodes?limit=20", fixed_answer("", 1, "no"), on="")])
+    hosts = HealthyHosts(PLAN, [change_answer("/api/v1/nodes?limit=20", fixed_answer("", 1, "no"), on="")])
     assert not_ok(findings(group="verify", hosts=hosts))
     assert 3 <= len(hosts.asked) <= 6
 

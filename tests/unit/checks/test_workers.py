@@ -15,7 +15,7 @@ from runbook.model.workers import UNFIT, WORKING, WorkersBefore
 from tests.support.healthy_cluster import (
     PLAN,
     RUN_INPUTS,
-    FakeHosts,
+    HealthyHosts,
     change_answer,
     findings,
     fixed_answer,
@@ -91,7 +91,7 @@ def test_a_worker_that_drops_or_lacks_a_tool_only_warns(answer):
 
 
 def test_all_pods_are_listed_once_while_the_nodes_are_awaited():
-    hosts = FakeHosts(UNLISTED, [SILENT])
+    hosts = HealthyHosts(UNLISTED, [SILENT])
     findings(group="verify", plan=UNLISTED, hosts=hosts)
     sent = [command.unmasked_argv() for asks in hosts.asked for commands in asks.values() for command in commands]
     assert sum(workloads.UNHEALTHY_PODS_SCRIPT in words for words in sent) == 1

@@ -21,6 +21,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.step import Command, Result, Upload
 from runbook.view.progress.plain import PlainView
 from tests.support.driver.fake import FakeDriver
+from tests.support.fake.tty import FakeTty
 from tools import docs
 
 TALK = {"run", "resume", "rollback", "finish", "preview", "adopt", "init", "diagnose"}
@@ -111,13 +112,8 @@ def test_the_output_of_an_own_step_is_masked_as_in_its_file(output: str) -> None
     assert "hunter22" not in line
 
 
-class Terminal(io.StringIO):
-    def isatty(self) -> bool:
-        return True
-
-
 def test_the_live_view_is_not_used_while_the_log_goes_to_the_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.delenv("NO_COLOR", raising=False)
-    assert isinstance(make_listener("text", Terminal(), io.StringIO(), redraws=False), PlainView)
-    assert not isinstance(make_listener("text", Terminal(), io.StringIO()), PlainView)
+    assert isinstance(make_listener("text", FakeTty(), io.StringIO(), redraws=False), PlainView)
+    assert not isinstance(make_listener("text", FakeTty(), io.StringIO()), PlainView)

@@ -21,16 +21,16 @@ from runbook.model.step import Command, RunInputs, Target
 from runbook.model.timeouts import NO_SERVER_ANSWER_EXIT_CODE, has_timed_out, with_longer_timeout
 from runbook.supervisors.registry import supervisor
 from tests.support.healthy_cluster import NODES, PLAN, manifest
-from tests.support.tool_hosts import COMMON, CTR, IMAGE, Host
+from tests.support.tool_hosts import COMMON, CTR, IMAGE, ToolHost
 
 
 @pytest.fixture
-def host(tmp_path: Path, kubectl: None) -> Host:
+def host(tmp_path: Path, kubectl: None) -> ToolHost:
     (tmp_path / "bin").mkdir()
     for name in COMMON:
         (tmp_path / "bin" / name).symlink_to(shutil.which(name) or name)
     (tmp_path / "etcd.yaml").write_text(manifest(NODES[0], "etcd"))
-    return Host(tmp_path)
+    return ToolHost(tmp_path)
 
 
 def both(origin: str, version: str) -> dict[str, tuple[str, str]]:
@@ -48,7 +48,7 @@ def both(origin: str, version: str) -> dict[str, tuple[str, str]]:
         ("3.50.1", ("image", "3.5.24")),
     ],
 )
-def test_the_image_provides_what_is_missing_or_does_not_fit(host: Host, own: str, used: tuple[str, str]) -> None:
+def test_the_image_provides_what_is_missing_or_does_not_fit(host: ToolHost, own: str, used: tuple[str, str]) -> None:
     host.container("dead", "3.5.24")
     if own:
         host.etcd_tools("bin", own)
@@ -59,7 +59,7 @@ def test_the_image_provides_what_is_missing_or_does_not_fit(host: Host, own: str
     assert [host.staged(name) for name in tools.ETCD_TOOLS] == [f"{n} version: {used[1]}" for n in tools.ETCD_TOOLS]
 
 
-def test_a_tool_that_does_not_fit_is_reported_if_there_is_no_other(host: Host) -> None:
+def test_a_tool_that_does_not_fit_is_reported_if_there_is_no_other(host: ToolHost) -> None:
     assert host.found() == {}
     assert "spec.tools.upload" in host.gather().err
     host.etcd_tools("bin", "3.4.30")
@@ -67,19 +67,19 @@ def test_a_tool_that_does_not_fit_is_reported_if_there_is_no_other(host: Host) -
 
 
 @pytest.mark.parametrize(("version", "names"), [("3.5.24", ["etcdctl", "etcdutl"]), ("3.6.4", ["etcdctl"])])
-def test_only_etcdctl_3_5_stands_in_for_etcdutl(host: Host, version: str, names: list[str]) -> None:
+def test_only_etcdctl_3_5_stands_in_for_etcdutl(host: ToolHost, version: str, names: list[str]) -> None:
     host.container("dead", version, ("etcdctl",))
     assert list(host.found()) == names
 
 
-def test_the_manifests_image_comes_before_an_older_one_and_a_containers_own_writes(host: Host) -> None:
+def test_the_manifests_image_comes_before_an_older_one_and_a_containers_own_writes(host: ToolHost) -> None:
     host.container("older", "3.4.13", image="registry.k8s.io/etcd:3.4.13-0")
     host.container("dead", "3.5.24")
     host.etcd_tools("upper/usr/local/bin", "3.5.99")
     assert host.found() == both("image", "3.5.24")
 
 
-def test_an_image_that_is_named_by_its_digest_comes_before_the_hosts_tools(host: Host) -> None:
+def test_an_image_that_is_named_by_its_digest_comes_before_the_hosts_tools(host: ToolHost) -> None:
     (host.root / "etcd.yaml").write_text(manifest(NODES[0], "etcd").replace(":3.5.24-0", "@sha256:" + "0" * 64))
     host.etcd_tools("bin", "3.5.24")
     assert host.found() == both("host", "3.5.24")
@@ -88,7 +88,7 @@ def test_an_image_that_is_named_by_its_digest_comes_before_the_hosts_tools(host:
 
 
 @pytest.mark.parametrize("own", ["", "3.4.30", "3.5.9", "3.6.5"])
-def test_an_image_without_a_container_is_mounted_only_by_a_run(host: Host, own: str) -> None:
+def test_an_image_without_a_container_is_mounted_only_by_a_run(host: ToolHost, own: str) -> None:
     host.program("bin/ctr", CTR)
     if own:
         host.etcd_tools("bin", own)
@@ -99,7 +99,7 @@ def test_an_image_without_a_container_is_mounted_only_by_a_run(host: Host, own: 
     assert host.staged("etcdutl") == "etcdutl version: 3.5.24"
 
 
-def test_a_fenced_host_has_no_container_and_still_finds_its_image(host: Host) -> None:
+def test_a_fenced_host_has_no_container_and_still_finds_its_image(host: ToolHost) -> None:
     host.program("bin/ctr", CTR)
     host.etcd_tools("packed/usr/local/bin", "3.5.24")
     (host.root / "etcd.yaml").rename(host.root / ".etcd.yaml.fenced")
@@ -108,7 +108,7 @@ def test_a_fenced_host_has_no_container_and_still_finds_its_image(host: Host) ->
 
 
 @pytest.mark.parametrize(("own", "used"), [("3.4.30", "3.5.24"), ("3.6.5", "3.6.5")])
-def test_a_question_to_etcd_starts_no_kubectl(host: Host, own: str, used: str) -> None:
+def test_a_question_to_etcd_starts_no_kubectl(host: ToolHost, own: str, used: str) -> None:
     host.program("bin/kubectl", ': > "$HOME/started"')
     host.etcd_tools("bin", own)
     host.container("dead", "3.5.24")
@@ -116,7 +116,7 @@ def test_a_question_to_etcd_starts_no_kubectl(host: Host, own: str, used: str) -
     assert not (host.root / "started").exists()
 
 
-def test_the_search_starts_no_kubectl_if_there_is_only_one_image_to_choose(host: Host) -> None:
+def test_the_search_starts_no_kubectl_if_there_is_only_one_image_to_choose(host: ToolHost) -> None:
     host.program("bin/kubectl", ': > "$HOME/started"')
     host.container("dead", "3.5.24")
     host.container("running", "3.5.24")
@@ -124,7 +124,7 @@ def test_the_search_starts_no_kubectl_if_there_is_only_one_image_to_choose(host:
     assert not (host.root / "started").exists()
 
 
-def test_a_tool_that_no_check_has_judged_does_not_replace_those_that_the_image_lacks(host: Host) -> None:
+def test_a_tool_that_no_check_has_judged_does_not_replace_those_that_the_image_lacks(host: ToolHost) -> None:
     host.program("bin/ctr", CTR)
     (host.root / "packed").mkdir()
     host.etcd_tools("bin", "3.6.5")
@@ -134,7 +134,7 @@ def test_a_tool_that_no_check_has_judged_does_not_replace_those_that_the_image_l
 
 
 @pytest.mark.parametrize("image", ["registry.example/etcd@sha256:ab", "registry.example/etcd:3.5.9-0"])
-def test_the_hosts_tools_are_judged_and_used_beside_an_image_that_promises_nothing(host: Host, image: str) -> None:
+def test_the_hosts_tools_are_judged_and_used_beside_an_image_that_promises_nothing(host: ToolHost, image: str) -> None:
     host.program("bin/ctr", CTR.replace(IMAGE, image))
     manifest = Path(host.target.node.paths.manifests, "etcd.yaml")
     manifest.write_text(manifest.read_text().replace(IMAGE, image))
@@ -145,7 +145,7 @@ def test_the_hosts_tools_are_judged_and_used_beside_an_image_that_promises_nothi
     assert host.staged("etcdutl") == "etcdutl version: 3.6.5"
 
 
-def test_the_layers_of_an_exited_container_of_crio(host: Host) -> None:
+def test_the_layers_of_an_exited_container_of_crio(host: ToolHost) -> None:
     host.program("bin/crictl", 'case "$1 $2" in "ps -a") echo abc ;; inspect*) echo "$HOME/overlay/own/merged" ;; esac')
     host.etcd_tools("overlay/l/LOW/usr/local/bin", "3.5.24")
     (host.root / "overlay/own").mkdir()
@@ -154,7 +154,7 @@ def test_the_layers_of_an_exited_container_of_crio(host: Host) -> None:
 
 
 @pytest.mark.parametrize("store", ["overlay2", "containerd", "none"])
-def test_dockers_image_gives_tools_and_server_without_a_container(host: Host, store: str) -> None:
+def test_dockers_image_gives_tools_and_server_without_a_container(host: ToolHost, store: str) -> None:
     host.runtime = "cri-docker"
     host.program("bin/crictl", "")
     host.program("bin/docker", 'echo "$HOME/top:$HOME/packed"' if store == "overlay2" else "exit 1")
@@ -166,13 +166,13 @@ def test_dockers_image_gives_tools_and_server_without_a_container(host: Host, st
     assert [host.gather().ok, promised, kept] == [store != "none"] * 3
 
 
-def test_a_former_runtime_gives_no_programs(host: Host) -> None:
+def test_a_former_runtime_gives_no_programs(host: ToolHost) -> None:
     host.container("dead", "3.5.24")
     host.runtime = "crio"
     assert host.found() == {}
 
 
-def test_a_pod_from_the_api_gives_no_programs(host: Host) -> None:
+def test_a_pod_from_the_api_gives_no_programs(host: ToolHost) -> None:
     test_the_layers_of_an_exited_container_of_crio(host)
     label = '  "io.kubernetes.pod.uid": "0f8fad5b-d9cb-469f-a165-70867728950e",'
     answers = f"""ps*) echo abc ;; *json*) echo '{label}' ;; inspect*) echo "$HOME/overlay/own/merged" ;;"""
@@ -180,7 +180,7 @@ def test_a_pod_from_the_api_gives_no_programs(host: Host) -> None:
     assert host.found() == {}
 
 
-def test_only_tools_that_are_not_uploaded_are_taken_from_the_hosts(host: Host) -> None:
+def test_only_tools_that_are_not_uploaded_are_taken_from_the_hosts(host: ToolHost) -> None:
     target = host.target
     target = replace(
         target, plan=replace(PLAN, tools=Tools(upload=host.root)), inputs=replace(target.inputs, crictl_sha256="ab")
@@ -191,12 +191,12 @@ def test_only_tools_that_are_not_uploaded_are_taken_from_the_hosts(host: Host) -
     assert host.ask(tools.with_crictl(target, Command(("crictl",)))).out == "uploaded\n"
 
 
-def test_a_run_of_the_last_release_keeps_using_the_hosts_tools(host: Host) -> None:
+def test_a_run_of_the_last_release_keeps_using_the_hosts_tools(host: ToolHost) -> None:
     old = replace(host.target, inputs=tools.as_journalled(RunInputs(run="run"), {"etcdctl_sha256": ""}))
     assert (tools.staged_path(old, "etcdutl"), tools.gather(old)) == ("etcdutl", [])
 
 
-def test_nothing_waits_for_a_member_that_does_not_listen(host: Host) -> None:
+def test_nothing_waits_for_a_member_that_does_not_listen(host: ToolHost) -> None:
     host.program("bin/kubectl", 'echo "$*"')
     late = 'echo "$*"; echo "context deadline exceeded" >&2; exit 1'
     host.program("bin/etcdctl", f'[ "$1" != version ] || {{ echo "etcdctl version: 3.5.24"; exit; }}; {late}')
@@ -222,7 +222,7 @@ def test_nothing_waits_for_a_member_that_does_not_listen(host: Host) -> None:
     ids=["never served", "slow, but may have a cache", "nobody has tried", "about to start"],
 )
 def test_nothing_waits_for_an_api_server_that_has_never_served(
-    host: Host, waiting: int, accepted: int, has_etcd: bool, last: str
+    host: ToolHost, waiting: int, accepted: int, has_etcd: bool, last: str
 ) -> None:
     host.program("bin/kubectl", 'echo "$*"')
     with contextlib.ExitStack() as stack:
@@ -248,7 +248,7 @@ def test_nothing_waits_for_an_api_server_that_has_never_served(
     ids=["alone", "an election", "a cluster of one", "no answer"],
 )
 def test_only_a_lone_member_without_a_leader_is_not_waited_for(
-    host: Host, leader: str, connected: str, hurried: bool
+    host: ToolHost, leader: str, connected: str, hurried: bool
 ) -> None:
     host.program("bin/kubectl", 'echo "$*"')
     status = f"""echo '"Leader" : {leader}'""" if leader else "exit 1"
@@ -277,7 +277,9 @@ def test_only_a_lone_member_without_a_leader_is_not_waited_for(
         ("", False),
     ],
 )
-def test_a_connection_to_a_host_that_has_left_the_network_is_no_election(host: Host, timer: str, hurried: bool) -> None:
+def test_a_connection_to_a_host_that_has_left_the_network_is_no_election(
+    host: ToolHost, timer: str, hurried: bool
+) -> None:
     host.program("bin/ss", f'echo "0 124 10.0.0.1:44156 10.0.0.3:2380 {timer}"')
     host.program("bin/kubectl", 'echo "$*"')
     cases = """version) echo "etcdctl version: 3.5.24" ;; *fields) echo '"Leader" : 0' ;;"""
@@ -300,7 +302,7 @@ NO_NODE = '*" get / "*) echo /own/leases/a ;; *"get /own/namespaces/kube-system"
     ],
     ids=["empty", "empty below a prefix", "a prefix", "ordinary", "no answer"],
 )
-def test_an_api_server_is_not_waited_for_if_its_etcd_has_no_node(host: Host, answers: str, waits: bool) -> None:
+def test_an_api_server_is_not_waited_for_if_its_etcd_has_no_node(host: ToolHost, answers: str, waits: bool) -> None:
     host.program("bin/kubectl", 'echo "$*"; echo "context deadline exceeded" >&2; exit 1')
     host.program("bin/etcdctl", f'case "$*" in version) echo "etcdctl version: 3.5.24" ;; {answers} esac')
     with socket.create_server(("127.0.0.1", 0)) as own:
@@ -314,7 +316,7 @@ def test_an_api_server_is_not_waited_for_if_its_etcd_has_no_node(host: Host, ans
 
 
 @pytest.mark.parametrize(("health", "last"), [("(InternalError)", "--request-timeout=1s"), ("timeout", "/nodes")])
-def test_only_an_api_server_that_may_reach_etcd_gets_more_time(host: Host, health: str, last: str) -> None:
+def test_only_an_api_server_that_may_reach_etcd_gets_more_time(host: ToolHost, health: str, last: str) -> None:
     host.program("bin/ss", "exit 1")
     host.program("bin/kubectl", f'case "$*" in */readyz/etcd*) echo "{health}" >&2; exit 1 ;; esac; echo "$*"')
     assert (
@@ -323,14 +325,14 @@ def test_only_an_api_server_that_may_reach_etcd_gets_more_time(host: Host, healt
 
 
 @pytest.mark.slow
-def test_an_api_server_without_etcd_that_tells_kubectl_to_come_back_later_has_answered(host: Host) -> None:
+def test_an_api_server_without_etcd_that_tells_kubectl_to_come_back_later_has_answered(host: ToolHost) -> None:
     host.program("bin/ss", "true")
     host.program("bin/kubectl", "/bin/sleep 30")
     result = host.ask(clients.early_nodes_question(host.target, "/nodes", 10))
     assert result.code == NO_SERVER_ANSWER_EXIT_CODE
 
 
-def test_each_try_mounts_the_image_at_a_new_target(host: Host) -> None:
+def test_each_try_mounts_the_image_at_a_new_target(host: ToolHost) -> None:
     host.program("bin/ctr", CTR)
     host.etcd_tools("packed/usr/local/bin", "3.5.24")
     assert host.gather().ok
@@ -338,7 +340,7 @@ def test_each_try_mounts_the_image_at_a_new_target(host: Host) -> None:
     assert host.gather().ok
 
 
-def test_without_kubectl_the_container_names_the_image(host: Host) -> None:
+def test_without_kubectl_the_container_names_the_image(host: ToolHost) -> None:
     (host.root / "bin/kubectl").unlink()
     host.program("bin/crictl", f'case "$*" in ps*) echo dead ;; *status.image*) echo {IMAGE} ;; esac')
     host.container("dead", "3.5.24")
@@ -347,7 +349,7 @@ def test_without_kubectl_the_container_names_the_image(host: Host) -> None:
 
 
 @pytest.mark.parametrize("has_image", [True, False])
-def test_a_fenced_host_keeps_the_server_of_its_image_for_a_rollback(host: Host, has_image: bool) -> None:
+def test_a_fenced_host_keeps_the_server_of_its_image_for_a_rollback(host: ToolHost, has_image: bool) -> None:
     host.program("bin/ctr", CTR if has_image else "")
     host.program("bin/crictl", "")
     host.program("packed/usr/local/bin/etcd", "echo etcd Version: 3.5.24")
@@ -358,7 +360,7 @@ def test_a_fenced_host_keeps_the_server_of_its_image_for_a_rollback(host: Host, 
     assert {file.name for file in host.root.glob("kept*")} == ({"kept", "kept.version"} if has_image else set())
 
 
-def test_etcdctl_is_found_once_for_a_connection_unless_it_vanishes(host: Host, monkeypatch) -> None:
+def test_etcdctl_is_found_once_for_a_connection_unless_it_vanishes(host: ToolHost, monkeypatch) -> None:
     def send(link, commands):
         return tuple(host.ask(remote_command._with_locations(link, one)) for one in commands)
 
@@ -376,7 +378,7 @@ def test_etcdctl_is_found_once_for_a_connection_unless_it_vanishes(host: Host, m
 
 
 @pytest.mark.parametrize(("later", "used"), [(0, "3.5.24"), (1, "3.6.5")])
-def test_another_process_with_the_same_id_gives_no_program(host: Host, later: int, used: str) -> None:
+def test_another_process_with_the_same_id_gives_no_program(host: ToolHost, later: int, used: str) -> None:
     host.etcd_tools("inside", "3.5.24")
     host.etcd_tools("bin", "3.6.5")
     born = int(Path("/proc/self/stat").read_text().rpartition(") ")[2].split()[19])
@@ -384,7 +386,7 @@ def test_another_process_with_the_same_id_gives_no_program(host: Host, later: in
     assert used in host.ask(Command((*tools.early_argv(host.target, "etcdctl")[:-1], known, "member"))).out
 
 
-def test_a_known_etcdutl_is_not_searched_for_until_it_is_gone(host: Host) -> None:
+def test_a_known_etcdutl_is_not_searched_for_until_it_is_gone(host: ToolHost) -> None:
     host.container("c1", "3.5.24")
     path = tools.parse_located(host.ask(tools.locate_question(host.target)))["etcdutl"].path
     question = Command((*tools.early_argv(host.target, "etcdutl", known_path=path), "snapshot"))
@@ -397,7 +399,7 @@ def test_a_known_etcdutl_is_not_searched_for_until_it_is_gone(host: Host) -> Non
 
 @pytest.mark.parametrize("has_manifest", [True, False], ids=["with a manifest", "without a manifest"])
 @pytest.mark.parametrize("name", tools.ETCD_TOOLS)
-def test_the_search_stops_after_the_first_failure_of_crictl(host: Host, name: str, has_manifest: bool) -> None:
+def test_the_search_stops_after_the_first_failure_of_crictl(host: ToolHost, name: str, has_manifest: bool) -> None:
     host.program("bin/crictl", 'echo call >> "$HOME/calls"; exit 1')
     if not has_manifest:
         (host.root / "etcd.yaml").unlink()
@@ -405,6 +407,6 @@ def test_the_search_stops_after_the_first_failure_of_crictl(host: Host, name: st
     assert (host.root / "calls").read_text() == "call\n"
 
 
-def test_a_tool_is_not_called_missing_if_crictl_has_crashed(host: Host) -> None:
+def test_a_tool_is_not_called_missing_if_crictl_has_crashed(host: ToolHost) -> None:
     host.program("bin/crictl", "exit 2")
     assert host.ask(Command((*tools.early_argv(host.target, "etcdctl"), "version"))).code == 2

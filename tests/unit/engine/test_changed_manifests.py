@@ -19,7 +19,7 @@ from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.sessions import RUN, RUN_INPUTS, Simulation, plan
 from tests.support.fake.sweep import no_checks
 from tests.support.golden import golden
-from tests.support.healthy_cluster import NODES, PLAN, FakeHosts, four_manifests
+from tests.support.healthy_cluster import NODES, PLAN, HealthyHosts, four_manifests
 from tests.support.manifest_edits import MANIFESTS, SAVED, edit
 from tests.support.patching import everywhere
 
@@ -206,10 +206,10 @@ def test_a_file_that_a_check_blocks_is_not_accepted(old: str, new: str, why: str
     target = Target(PLAN, RUN_INPUTS, NODES[0])
     text = four_manifests(NODES[0])["etcd.yaml"] or ""
     assert old in text, text
-    assert REAL(target.plan, target, files(), FakeHosts(target.plan)) == []
+    assert REAL(target.plan, target, files(), HealthyHosts(target.plan)) == []
     assert any(
         why in told.saw
-        for told in REAL(target.plan, target, files(etcd=text.replace(old, new)), FakeHosts(target.plan))
+        for told in REAL(target.plan, target, files(etcd=text.replace(old, new)), HealthyHosts(target.plan))
     )
 
 

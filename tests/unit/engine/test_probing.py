@@ -15,23 +15,10 @@ from runbook.model.step import EMPTY_PROBE, Command, Probe, Result, RunInputs, T
 from runbook.model.time_limit import TIMED_OUT
 from runbook.model.timeouts import CLIENT_START_SECONDS, has_timed_out, with_longer_timeout
 from runbook.model.transport import CommandRecorder
+from tests.support.fake.clock import FakeClock
 from tests.support.healthy_cluster import PLAN
 
 OK, NO, LOST = Result(0), Result(1, err="not yet"), Result(None, err="the connection was lost")
-
-
-class Clock:
-    """Time that passes only while somebody sleeps."""
-
-    def __init__(self) -> None:
-        self.now, self.slept = 100.0, 0
-
-    def monotonic(self) -> float:
-        return self.now
-
-    def sleep(self, seconds: float) -> None:
-        self.now += seconds
-        self.slept += 1
 
 
 class Answers:
@@ -95,7 +82,7 @@ def test_a_host_that_does_not_answer_is_unknown_and_never_no() -> None:
 def test_an_empty_probe_passes_without_asking_the_host() -> None:
     hosts = Answers({})
     assert ask_once(hosts, {"m1": EMPTY_PROBE}) == {"m1": YES}
-    assert ask_until(hosts, {"m1": EMPTY_PROBE.within(5)}, Clock()) == {"m1": YES} or hosts.asked
+    assert ask_until(hosts, {"m1": EMPTY_PROBE.within(5)}, FakeClock(100.0)) == {"m1": YES} or hosts.asked
     assert ask_once(hosts, {}) == {}
 
 
@@ -196,14 +183,14 @@ def test_timeouts_are_told_apart_from_connection_and_tls_errors(code: int | None
 
 
 def test_questions_that_pass_at_once_are_asked_only_once() -> None:
-    clock, hosts = Clock(), Answers({})
+    clock, hosts = FakeClock(100.0), Answers({})
     assert ask_until(hosts, {"m1": questions("a", "b", "C", within=10)}, clock) == {"m1": YES}
     assert [asked["m1"] for asked in hosts.asked] == [["a", "b"], ["C"]]
     assert clock.slept == 0
 
 
 def test_only_the_failing_round_is_retried_and_all_rounds_are_confirmed_at_the_end() -> None:
-    clock, hosts = Clock(), Answers({("m1", "b"): [NO, NO, OK], ("m1", "C"): [NO, OK]})
+    clock, hosts = FakeClock(100.0), Answers({("m1", "b"): [NO, NO, OK], ("m1", "C"): [NO, OK]})
     assert ask_until(hosts, {"m1": questions("a", "b", "C", within=10)}, clock) == {"m1": YES}
     first = ["a", "b"]
     assert [asked["m1"] for asked in hosts.asked] == [first, first, first, ["C"], ["C"], ["a", "b", "C"]]
@@ -211,27 +198,27 @@ def test_only_the_failing_round_is_retried_and_all_rounds_are_confirmed_at_the_e
 
 
 def test_questions_that_pass_in_the_same_round_trip_need_no_confirmation() -> None:
-    clock, hosts = Clock(), Answers({("m1", "b"): [NO, OK]})
+    clock, hosts = FakeClock(100.0), Answers({("m1", "b"): [NO, OK]})
     assert ask_until(hosts, {"m1": questions("a", "b", within=10)}, clock) == {"m1": YES}
     assert [asked["m1"] for asked in hosts.asked] == [["a", "b"]] * 2
 
 
 def test_rounds_that_pass_in_a_row_after_a_wait_are_not_asked_once_more() -> None:
     hosts = Answers({("m1", "a"): [NO, OK]})
-    assert ask_until(hosts, {"m1": questions("a", "B", within=10)}, Clock()) == {"m1": YES}
+    assert ask_until(hosts, {"m1": questions("a", "B", within=10)}, FakeClock(100.0)) == {"m1": YES}
     assert [asked["m1"] for asked in hosts.asked] == [["a"], ["a"], ["B"]]
 
 
 def test_a_condition_that_stops_holding_during_the_wait_is_noticed() -> None:
     """``a`` was true while ``b`` was waited for, and is not any more."""
-    clock, hosts = Clock(), Answers({("m1", "a"): [OK, NO], ("m1", "B"): [NO, OK]})
+    clock, hosts = FakeClock(100.0), Answers({("m1", "a"): [OK, NO], ("m1", "B"): [NO, OK]})
     answer = ask_until(hosts, {"m1": questions("a", "B", within=1)}, clock)["m1"]
     assert answer.verdict is ProbeVerdict.NO
     assert clock.now >= 101
 
 
 def test_each_host_has_its_own_deadline() -> None:
-    clock = Clock()
+    clock = FakeClock(100.0)
     hosts = Answers({("m1", "a"): [NO], ("m2", "a"): [NO], ("m3", "a"): [NO] * 9 + [OK]})
     probes = {"m1": questions("a", within=1), "m2": questions("a"), "m3": questions("a", within=5)}
     answers = ask_until(hosts, probes, clock)
@@ -248,13 +235,13 @@ def test_each_host_has_its_own_deadline() -> None:
 
 def test_an_unknown_host_is_waited_for_too() -> None:
     hosts = Answers({("m1", "a"): [LOST, LOST, OK]})
-    assert ask_until(hosts, {"m1": questions("a", within=10)}, Clock()) == {"m1": YES}
+    assert ask_until(hosts, {"m1": questions("a", within=10)}, FakeClock(100.0)) == {"m1": YES}
     hosts = Answers({("m1", "a"): [LOST]})
-    assert ask_until(hosts, {"m1": questions("a", within=1)}, Clock())["m1"].verdict is ProbeVerdict.UNKNOWN
+    assert ask_until(hosts, {"m1": questions("a", within=1)}, FakeClock(100.0))["m1"].verdict is ProbeVerdict.UNKNOWN
 
 
 def test_an_impatient_host_is_asked_once_only() -> None:
-    clock, hosts = Clock(), Answers({("m1", "a"): [NO, OK]})
+    clock, hosts = FakeClock(100.0), Answers({("m1", "a"): [NO, OK]})
     answer = ask_until(hosts, {"m1": questions("a", within=60)}, clock, ask_only_once={"m1"})["m1"]
     assert answer.verdict is ProbeVerdict.NO
     assert clock.slept == 0
@@ -267,7 +254,7 @@ def test_what_a_host_says_is_redacted_before_anybody_sees_it() -> None:
 
 def test_an_answer_may_be_a_reason_to_wait_longer() -> None:
     """A host that has just booted says for how long; once that is over, the time of the probe counts again."""
-    clock = Clock()
+    clock = FakeClock(100.0)
     began = clock.monotonic()
 
     class Booting:

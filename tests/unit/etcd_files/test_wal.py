@@ -14,7 +14,7 @@ from runbook.etcd_files.wal.summary import Log, LogTail, commit_record, highest_
 from runbook.etcd_files.wal.writes import Write
 from tests.support.examples import examples
 from tests.support.golden_errors import raises_golden
-from tests.support.wal import CLUSTER, NODE, Files, new_cluster_log, proto, put, read
+from tests.support.wal import CLUSTER, NODE, LogFiles, new_cluster_log, proto, put, read
 
 ZEROS = bytes(128 * 1024)
 
@@ -23,7 +23,7 @@ def ids(*nodes: int) -> frozenset[int]:
     return frozenset(nodes)
 
 
-def grown(files: Files, first: int, last: int, term: int = 2, commit: int = 0) -> Files:
+def grown(files: LogFiles, first: int, last: int, term: int = 2, commit: int = 0) -> LogFiles:
     for index in range(first, last + 1):
         files.entry(index, term, put(f"/k/{index}"))
     return files.state(term, NODE, commit or last)
@@ -106,7 +106,7 @@ def test_a_members_own_snapshot_record_does_not_change_the_log() -> None:
 
 
 def test_a_member_that_joined_late_has_only_a_snapshot() -> None:
-    files = Files().cut().snap(0, 0).snap(500, 4, [NODE, 0xB2])
+    files = LogFiles().cut().snap(0, 0).snap(500, 4, [NODE, 0xB2])
     log = read(files.files)
     assert (log.first_index, log.last_index, log.last_term) == (0, 500, 4)
     assert log.voters == ids(NODE, 0xB2)
@@ -116,7 +116,7 @@ def test_a_member_that_joined_late_has_only_a_snapshot() -> None:
 
 def test_a_log_with_purged_files_may_begin_with_a_snapshot_record() -> None:
     """The snapshot's record may come first where the entries after it are in a file that was purged."""
-    files = Files().cut(10_006).snap(10_000, 3, [NODE])
+    files = LogFiles().cut(10_006).snap(10_000, 3, [NODE])
     grown(files, 10_006, 10_010, term=3)
     log = read(files.files)
     assert (log.first_index, log.last_index) == (10_006, 10_010)
@@ -158,7 +158,7 @@ def test_voters_are_read_from_a_packed_protobuf_field() -> None:
 # --- damage ---
 
 
-def whole() -> tuple[Files, Log]:
+def whole() -> tuple[LogFiles, Log]:
     files = grown(new_cluster_log(), 2, 40)
     return files, read(files.files)
 

@@ -32,7 +32,7 @@ from runbook.procedures.etcd import scripts
 from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
-from tests.support.script_host import TOOLS, Host, end, pieces
+from tests.support.script_host import TOOLS, ScriptHost, end, pieces
 from tests.support.waits import set_waits
 
 FULL = [[path] for name in ("dash", "bash") if (path := shutil.which(name))]
@@ -48,8 +48,8 @@ def shell(request: pytest.FixtureRequest) -> list[str]:
 
 
 @pytest.fixture
-def host(tmp_path: Path, shell: list[str], monkeypatch: pytest.MonkeyPatch) -> Iterator[Host]:
-    made = Host(tmp_path, shell)
+def host(tmp_path: Path, shell: list[str], monkeypatch: pytest.MonkeyPatch) -> Iterator[ScriptHost]:
+    made = ScriptHost(tmp_path, shell)
     monkeypatch.setattr(remote_script, "HOST_LOCK_PATH", str(made.lock))
     yield made
     # whatever a test left running holds the flock; ask it, and not a list of processes, for its end
@@ -102,7 +102,7 @@ def test_any_words_reach_a_question_unchanged(shell: list[str], argv: list[str])
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda s: Path(s[0]).name)
 @pytest.mark.slow
-def test_each_answer_has_its_own_output_errors_and_code(host: Host, shell: list[str]) -> None:
+def test_each_answer_has_its_own_output_errors_and_code(host: ScriptHost, shell: list[str]) -> None:
     nonce = secrets.token_hex(16)
     asks = [
         Command(("sh", "-c", "printf out; printf err >&2; exit 7"), changes=False),
@@ -126,7 +126,7 @@ def test_each_answer_has_its_own_output_errors_and_code(host: Host, shell: list[
 
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda s: Path(s[0]).name)
-def test_parallel_questions_run_at_once_and_answer_in_order(host: Host, shell: list[str]) -> None:
+def test_parallel_questions_run_at_once_and_answer_in_order(host: ScriptHost, shell: list[str]) -> None:
     """Each command waits for the next one, so none would end if they ran in turn."""
     text = 'until [ -e "$1" ]; do sleep 0.05; done; printf "out.$0.\\n\\n"; printf "err.$0" >&2; touch "$2"; exit $0'
     marks = [str(host.root / name) for name in "abc"] + ["/"]
@@ -140,7 +140,7 @@ def test_parallel_questions_run_at_once_and_answer_in_order(host: Host, shell: l
     ]
 
 
-def test_a_question_writes_no_file(host: Host) -> None:
+def test_a_question_writes_no_file(host: ScriptHost) -> None:
     nonce = secrets.token_hex(16)
     before = sorted(host.root.rglob("*"))
     host.run(nonce, remote_script.query_script(nonce, [Command(("true",), changes=False)]))
@@ -190,12 +190,12 @@ def test_limits_are_whole_seconds_and_never_none(timeout: float, seconds: int) -
 
 @settings(max_examples=examples(25), deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(argv=argvs)
-def test_any_words_reach_a_command_unchanged(host: Host, argv: list[str]) -> None:
+def test_any_words_reach_a_command_unchanged(host: ScriptHost, argv: list[str]) -> None:
     code, out, err = host.command(secrets.token_hex(8), "/usr/bin/printf", "%s\\0", "x", *argv)
     assert (code, out, err) == ("0", printed(argv), b"")
 
 
-def test_a_command_leaves_its_intent_output_and_code(host: Host) -> None:
+def test_a_command_leaves_its_intent_output_and_code(host: ScriptHost) -> None:
     assert host.command("k.0", "sh", "-c", "echo out; echo err >&2; exit 5") == ("5", b"out\n", b"err\n")
     assert host.files("k.0") == {"intent": '{"key": "k.0"}\n', "out": "out\n", "err": "err\n", "rc": "5\n"}
     for path in (host.dir / "commands").iterdir():
@@ -204,12 +204,12 @@ def test_a_command_leaves_its_intent_output_and_code(host: Host) -> None:
     assert (host.dir / "epoch").read_text() == "1\n"
 
 
-def test_the_intent_is_there_before_the_command_runs(host: Host) -> None:
+def test_the_intent_is_there_before_the_command_runs(host: ScriptHost) -> None:
     code, out, _ = host.command("k.0", "cat", str(host.dir / "commands" / "k.0.intent"))
     assert (code, out) == ("0", b'{"key": "k.0"}\n')
 
 
-def test_the_same_key_runs_once_and_gives_the_recorded_result(host: Host) -> None:
+def test_the_same_key_runs_once_and_gives_the_recorded_result(host: ScriptHost) -> None:
     count = host.root / "count"
     for _ in range(3):
         assert host.command("k.0", "sh", "-c", f"echo x >>{shlex.quote(str(count))}; echo out; exit 5") == (
@@ -221,7 +221,7 @@ def test_the_same_key_runs_once_and_gives_the_recorded_result(host: Host) -> Non
 
 
 @pytest.mark.slow
-def test_two_at_once_with_the_same_key_run_once_and_both_get_the_result(host: Host) -> None:
+def test_two_at_once_with_the_same_key_run_once_and_both_get_the_result(host: ScriptHost) -> None:
     count, nonce = host.root / "count", "ef" * 16
     command = Command(("sh", "-c", f"echo x >>{shlex.quote(str(count))}; sleep 1; exit 5"))
     both = [host.start(host.guarded().run(nonce, "k.0", "{}", command)) for _ in range(4)]
@@ -230,7 +230,7 @@ def test_two_at_once_with_the_same_key_run_once_and_both_get_the_result(host: Ho
 
 
 @pytest.mark.slow
-def test_the_command_outlives_its_caller_and_is_found_again(host: Host) -> None:
+def test_the_command_outlives_its_caller_and_is_found_again(host: ScriptHost) -> None:
     count, nonce = host.root / "count", "ef" * 16
     text = f"echo x >>{shlex.quote(str(count))}; sleep 1.5; echo done; exit 5"
     caller = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sh", "-c", text))))
@@ -243,7 +243,7 @@ def test_the_command_outlives_its_caller_and_is_found_again(host: Host) -> None:
 
 
 @pytest.mark.slow
-def test_another_command_is_refused_while_one_runs(host: Host) -> None:
+def test_another_command_is_refused_while_one_runs(host: ScriptHost) -> None:
     nonce = "ef" * 16
     running = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sleep", "5"))))
     host.wait_for("commands/k.0.out")
@@ -256,7 +256,7 @@ def test_another_command_is_refused_while_one_runs(host: Host) -> None:
 
 
 @pytest.mark.slow
-def test_heartbeats_are_sent_while_a_command_runs(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_heartbeats_are_sent_while_a_command_runs(host: ScriptHost, monkeypatch: pytest.MonkeyPatch) -> None:
     set_waits(monkeypatch, heartbeat=1)
     nonce = "ef" * 16
     found = host.run(nonce, host.guarded().run(nonce, "k.0", "{}", Command(("sleep", "2.5"))))
@@ -276,7 +276,7 @@ def kill_session(session: int) -> None:
                     os.kill(pid, signal.SIGKILL)
 
 
-def test_a_killed_command_is_lost_and_never_started_again(host: Host) -> None:
+def test_a_killed_command_is_lost_and_never_started_again(host: ScriptHost) -> None:
     count, nonce = host.root / "count", "ef" * 16
     pid = host.root / "pid"
     text = f"echo x >>{shlex.quote(str(count))}; {PRINT_SESSION} >{shlex.quote(str(pid))}; sleep 60"
@@ -294,7 +294,7 @@ def test_a_killed_command_is_lost_and_never_started_again(host: Host) -> None:
     assert host.command("k.1", "true")[0] == "0"
 
 
-def test_a_daemon_left_behind_does_not_hold_the_flock(host: Host) -> None:
+def test_a_daemon_left_behind_does_not_hold_the_flock(host: ScriptHost) -> None:
     code, daemon, _ = host.command("k.0", "sh", "-c", "sleep 120 & echo $!")
     try:
         assert (code, host.command("k.1", "true")[0]) == ("0", "0")
@@ -304,7 +304,7 @@ def test_a_daemon_left_behind_does_not_hold_the_flock(host: Host) -> None:
 
 
 @pytest.mark.slow
-def test_the_flock_outlives_the_wrappers_own_shell(host: Host) -> None:
+def test_the_flock_outlives_the_wrappers_own_shell(host: ScriptHost) -> None:
     nonce, pid, go = "ef" * 16, host.root / "pid", host.root / "go"
     text = f"{PRINT_SESSION} >{shlex.quote(str(pid))}; until [ -e {shlex.quote(str(go))} ]; do sleep 0.05; done"
     caller = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sh", "-c", text))))
@@ -320,13 +320,13 @@ def test_the_flock_outlives_the_wrappers_own_shell(host: Host) -> None:
 
 
 @pytest.mark.slow
-def test_a_command_that_outlives_its_timeout_is_ended(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_command_that_outlives_its_timeout_is_ended(host: ScriptHost, monkeypatch: pytest.MonkeyPatch) -> None:
     set_waits(monkeypatch, kill_grace=1)
     assert host.command("k.0", "sleep", "60", timeout=1)[0] == "124"
     assert host.command("k.1", "sh", "-c", "trap '' TERM; sleep 60 & wait; sleep 60", timeout=1)[0] == "137"
 
 
-def test_long_output_stays_on_the_host_and_its_tail_comes_back(host: Host) -> None:
+def test_long_output_stays_on_the_host_and_its_tail_comes_back(host: ScriptHost) -> None:
     code, out, err = host.command("k.0", "sh", "-c", "head -c 20000000 /dev/zero >&2; echo end >&2")
     assert (code, out) == ("0", b"")
     assert len(err) == remote_script.TAIL_BYTES + 1
@@ -337,7 +337,7 @@ def test_long_output_stays_on_the_host_and_its_tail_comes_back(host: Host) -> No
 SUM = hashlib.md5(b"hunter2").hexdigest() + "  -"  # noqa: S324 - only to compare
 
 
-def test_secrets_reach_the_command_and_no_file(host: Host) -> None:
+def test_secrets_reach_the_command_and_no_file(host: ScriptHost) -> None:
     command = Command(("sh", "-c", 'test "$(printf %s "$1" | md5sum)" = "$2"', "sh", Secret("hunter2"), SUM))
     nonce = secrets.token_hex(16)
     intent = shlex.join(str(w) for w in command.argv)
@@ -347,7 +347,7 @@ def test_secrets_reach_the_command_and_no_file(host: Host) -> None:
         assert path.is_dir() or b"hunter2" not in path.read_bytes()
 
 
-def test_an_older_engine_is_refused_and_a_newer_one_takes_over(host: Host) -> None:
+def test_an_older_engine_is_refused_and_a_newer_one_takes_over(host: ScriptHost) -> None:
     assert host.command("a", "true", epoch=5)[0] == "0"
     code, _, err = host.command("b", "touch", str(host.root / "never"), epoch=4)
     assert code == "97"
@@ -359,7 +359,7 @@ def test_an_older_engine_is_refused_and_a_newer_one_takes_over(host: Host) -> No
 
 
 @pytest.mark.parametrize("content", ["", "rubbish\n"])
-def test_a_damaged_epoch_is_replaced(host: Host, content: str) -> None:
+def test_a_damaged_epoch_is_replaced(host: ScriptHost, content: str) -> None:
     (host.dir / "epoch").write_text(content)
     assert host.command("a", "true", epoch=2)[0] == "0"
     assert (host.dir / "epoch").read_text() == "2\n"
@@ -377,7 +377,7 @@ def test_a_damaged_epoch_is_replaced(host: Host, content: str) -> None:
         ("rubbish\n", "98"),
     ],
 )
-def test_a_command_runs_only_if_the_host_lock_permits_it(host: Host, content: str, code: str) -> None:
+def test_a_command_runs_only_if_the_host_lock_permits_it(host: ScriptHost, content: str, code: str) -> None:
     host.lock.write_text(content)
     done = host.command("a", "touch", str(host.root / "ran"))
     assert done[0] == code
@@ -386,7 +386,7 @@ def test_a_command_runs_only_if_the_host_lock_permits_it(host: Host, content: st
         assert done[1].decode().strip() == content.strip(), "who holds it stands in the output"
 
 
-def test_nothing_runs_if_the_run_directory_is_gone(host: Host) -> None:
+def test_nothing_runs_if_the_run_directory_is_gone(host: ScriptHost) -> None:
     host.dir.rmdir()
     assert host.command("a", "touch", str(host.root / "ran"))[0] == "95"
     assert host.settle()[0] == "95"
@@ -394,14 +394,14 @@ def test_nothing_runs_if_the_run_directory_is_gone(host: Host) -> None:
     host.dir.mkdir()
 
 
-def test_a_missing_tool_is_named(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_tool_is_named(host: ScriptHost, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(remote_script, "GUARD", texts.GUARD.replace("for tool in flock", "for tool in flock-no"))
     code, _, err = host.command("a", "true")
     assert code == "127"
     assert b"flock-no is missing" in err
 
 
-def test_a_directory_that_cannot_be_written_starts_nothing(host: Host) -> None:
+def test_a_directory_that_cannot_be_written_starts_nothing(host: ScriptHost) -> None:
     (host.dir / "commands").mkdir()
     (host.dir / "commands" / "a.intent").mkdir()  # stands for a disk that takes no more
     (host.dir / "commands" / "a.intent").rmdir()
@@ -417,7 +417,7 @@ def test_a_directory_that_cannot_be_written_starts_nothing(host: Host) -> None:
 
 
 @pytest.mark.slow
-def test_settling_waits_for_the_running_command_and_then_claims_the_epoch(host: Host) -> None:
+def test_settling_waits_for_the_running_command_and_then_claims_the_epoch(host: ScriptHost) -> None:
     nonce = "ef" * 16
     running = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sleep", "2"))))
     host.wait_for("commands/k.0.out")
@@ -429,13 +429,13 @@ def test_settling_waits_for_the_running_command_and_then_claims_the_epoch(host: 
     assert host.settle(epoch=2)[0] == "97"
 
 
-def test_a_command_that_was_declared_void_cannot_start_later(host: Host) -> None:
+def test_a_command_that_was_declared_void_cannot_start_later(host: ScriptHost) -> None:
     assert host.settle(void=("late.0", "k.0"))[0] == "0"
     assert host.command("late.0", "touch", str(host.root / "ran"))[0] == "lost"
     assert not (host.root / "ran").exists()
 
 
-def test_a_command_without_an_exit_code_was_ended_by_a_reboot_only_if_the_boot_id_differs(host: Host) -> None:
+def test_a_command_without_an_exit_code_was_ended_by_a_reboot_only_if_the_boot_id_differs(host: ScriptHost) -> None:
     assert host.command("k.0", "true")[0] == "0"
     (exit_code,) = host.root.rglob("k.0.rc")
     exit_code.unlink()
@@ -444,14 +444,14 @@ def test_a_command_without_an_exit_code_was_ended_by_a_reboot_only_if_the_boot_i
     assert host.command("k.0", "true")[0] == "rebooted"
 
 
-def test_settling_lists_the_commands_that_began_and_not_the_void_ones(host: Host) -> None:
+def test_settling_lists_the_commands_that_began_and_not_the_void_ones(host: ScriptHost) -> None:
     assert host.settle() == ("0", b"", b"")
     host.command("StopEtcd.do.1.7.0", "true")
     host.command("SwapData.do.1.9.0", "false")
     assert host.settle(epoch=2, void=("late.0",)) == ("0", b"StopEtcd.do.1.7.0\nSwapData.do.1.9.0\n", b"")
 
 
-def test_declaring_a_command_void_keeps_the_result_if_it_did_run(host: Host) -> None:
+def test_declaring_a_command_void_keeps_the_result_if_it_did_run(host: ScriptHost) -> None:
     assert host.command("k.0", "sh", "-c", "exit 5")[0] == "5"
     assert host.settle(void=("k.0",))[0] == "0"
     assert host.command("k.0", "true")[0] == "5"
@@ -468,7 +468,7 @@ class Upload:
 
     def __init__(
         self,
-        host: Host,
+        host: ScriptHost,
         key: str = "u.0",
         *,
         sha: str = SHA,
@@ -502,11 +502,11 @@ class Upload:
         return end(pieces(self.nonce, out, err))
 
 
-def parts(host: Host) -> list[str]:
+def parts(host: ScriptHost) -> list[str]:
     return [p.name for p in host.dir.iterdir() if ".part" in p.name]
 
 
-def test_a_file_is_received_proven_and_put_in_its_place(host: Host) -> None:
+def test_a_file_is_received_proven_and_put_in_its_place(host: ScriptHost) -> None:
     (host.dir / "the file.dead.part").write_text("of an earlier attempt")
     upload = Upload(host)
     code, _, err = upload.finish(CONTENT)
@@ -521,7 +521,7 @@ def test_a_file_is_received_proven_and_put_in_its_place(host: Host) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("lacks", [(), ("perl",), ("perl", "python3")], ids=" and ".join)
 def test_a_large_file_comes_through_a_large_pipe_where_the_host_can(
-    host: Host, tmp_path: Path, lacks: Sequence[str]
+    host: ScriptHost, tmp_path: Path, lacks: Sequence[str]
 ) -> None:
     for tool in lacks:
         (tmp_path / tool).write_text("#!/bin/sh\necho no such program >&2\nexit 127\n")
@@ -539,7 +539,7 @@ def test_a_large_file_comes_through_a_large_pipe_where_the_host_can(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("content", [b"", b"it's $(a) 'plan'\n\n", bytes(range(1, 256))])
-def test_a_small_file_travels_in_the_script_itself(host: Host, content: bytes) -> None:
+def test_a_small_file_travels_in_the_script_itself(host: ScriptHost, content: bytes) -> None:
     text, dest, nonce = content.decode("utf-8", "surrogateescape"), host.dir / "the file", secrets.token_hex(16)
     for key, sha in (("u.0", "f" * 64), ("u.1", hashlib.sha256(content).hexdigest())):
         words = (nonce, key, "{}", str(dest), len(content), sha, 0o640, "", 30, text)
@@ -551,7 +551,7 @@ def test_a_small_file_travels_in_the_script_itself(host: Host, content: bytes) -
 
 
 @pytest.mark.slow
-def test_a_file_that_was_proven_is_read_again_only_when_somebody_touched_it(host: Host, tmp_path: Path) -> None:
+def test_a_file_that_was_proven_is_read_again_only_when_somebody_touched_it(host: ScriptHost, tmp_path: Path) -> None:
     upload = Upload(host)
     upload.finish(CONTENT)
     hashed = tmp_path / "hashed"
@@ -582,7 +582,7 @@ def test_a_file_that_was_proven_is_read_again_only_when_somebody_touched_it(host
     assert seen() == SHA, "without the note it is hashed"
 
 
-def test_a_file_that_is_there_is_not_sent_again(host: Host) -> None:
+def test_a_file_that_is_there_is_not_sent_again(host: ScriptHost) -> None:
     (host.dir / "the file").write_bytes(CONTENT)
     upload = Upload(host)
     code, _, err = upload.finish(b"")
@@ -591,7 +591,7 @@ def test_a_file_that_is_there_is_not_sent_again(host: Host) -> None:
     assert stat.S_IMODE(upload.dest.stat().st_mode) == 0o640
 
 
-def test_a_wrong_file_of_the_same_size_is_replaced(host: Host) -> None:
+def test_a_wrong_file_of_the_same_size_is_replaced(host: ScriptHost) -> None:
     (host.dir / "the file").write_bytes(bytes(len(CONTENT)))
     upload = Upload(host)
     assert upload.finish(CONTENT)[0] == "0"
@@ -600,7 +600,7 @@ def test_a_wrong_file_of_the_same_size_is_replaced(host: Host) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("data", [CONTENT[:-1] + b"x", CONTENT + b"x"])
-def test_a_damaged_file_is_refused_and_removed(host: Host, data: bytes) -> None:
+def test_a_damaged_file_is_refused_and_removed(host: ScriptHost, data: bytes) -> None:
     (host.dir / "the file").write_text("old")
     upload = Upload(host, size=len(data))
     code, _, err = upload.finish(data)
@@ -614,7 +614,7 @@ def test_a_damaged_file_is_refused_and_removed(host: Host, data: bytes) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("share", [0, 0.5])
-def test_a_file_cut_off_leaves_nothing_and_may_be_tried_again(host: Host, share: float) -> None:
+def test_a_file_cut_off_leaves_nothing_and_may_be_tried_again(host: ScriptHost, share: float) -> None:
     upload = Upload(host)
     code, _, err = upload.finish(CONTENT[: int(share * len(CONTENT))])
     assert code == "cut", err
@@ -625,7 +625,7 @@ def test_a_file_cut_off_leaves_nothing_and_may_be_tried_again(host: Host, share:
 
 
 @pytest.mark.slow
-def test_a_sender_that_falls_silent_is_given_up(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_sender_that_falls_silent_is_given_up(host: ScriptHost, monkeypatch: pytest.MonkeyPatch) -> None:
     set_waits(monkeypatch, stalled_upload=1)
     begun = time.monotonic()
     upload = Upload(host)
@@ -644,7 +644,7 @@ def test_a_sender_that_falls_silent_is_given_up(host: Host, monkeypatch: pytest.
     assert parts(host) == []
 
 
-def test_a_file_of_the_host_itself_is_copied(host: Host) -> None:
+def test_a_file_of_the_host_itself_is_copied(host: ScriptHost) -> None:
     source = host.root / "the source"
     source.write_bytes(CONTENT)
     upload = Upload(host, origin=str(source))
@@ -655,7 +655,7 @@ def test_a_file_of_the_host_itself_is_copied(host: Host) -> None:
     golden(err.decode().splitlines()[-1])
 
 
-def test_a_directory_that_is_not_there(host: Host) -> None:
+def test_a_directory_that_is_not_there(host: ScriptHost) -> None:
     nonce = secrets.token_hex(16)
     script = host.guarded().receive(nonce, "u.0", "{}", str(host.root / "no" / "f"), 3, SHA, 0o600, "", timeout=5)
     line = remote_script.streaming_shell_command(False, len(script)).removeprefix(
@@ -668,7 +668,7 @@ def test_a_directory_that_is_not_there(host: Host) -> None:
 
 
 @pytest.mark.slow
-def test_uploads_respect_epoch_lock_and_flock(host: Host) -> None:
+def test_uploads_respect_epoch_lock_and_flock(host: ScriptHost) -> None:
     assert host.settle(epoch=5)[0] == "0"
     assert Upload(host, epoch=4).finish(b"")[0] == "97"
     host.lock.write_text('{"run": "prod-2"}\n')
@@ -680,7 +680,7 @@ def test_uploads_respect_epoch_lock_and_flock(host: Host) -> None:
     assert upload.finish(CONTENT)[0] == "0"
 
 
-def test_without_openssl_sha256sum_serves(host: Host, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_openssl_sha256sum_serves(host: ScriptHost, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(remote_script, "RECEIVE", texts.RECEIVE.replace("command -v openssl", "command -v no-openssl"))
     assert Upload(host).finish(CONTENT)[0] == "0"
 

@@ -15,24 +15,24 @@ from runbook.runs.journal import Journal
 from runbook.runs.replicas import HostCopies
 from tests.support.golden import golden
 from tests.support.journal_chain import append_chained, make_key
-from tests.support.script_host import Host, end
+from tests.support.script_host import ScriptHost, end
 
 NONCE = "cd" * 16
 
 
 @pytest.fixture
-def host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Host:
+def host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ScriptHost:
     monkeypatch.setattr(remote_script, "HOST_LOCK_PATH", str(tmp_path / "lock"))
-    return Host(tmp_path, ["/bin/sh"])
+    return ScriptHost(tmp_path, ["/bin/sh"])
 
 
-def keep(host: Host, claim: Claim, *copies: FileChunk) -> tuple[str, str]:
+def keep(host: ScriptHost, claim: Claim, *copies: FileChunk) -> tuple[str, str]:
     guarded = remote_script.GuardedScripts(str(host.dir), "prod-1", claim)
     code, _, err = end(host.run(NONCE, guarded.keep(NONCE, copies)))
     return code, err.decode()
 
 
-def test_a_copy_can_be_appended_to_and_rewritten(host: Host) -> None:
+def test_a_copy_can_be_appended_to_and_rewritten(host: ScriptHost) -> None:
     assert (
         keep(host, Claim(1), FileChunk("journal.jsonl", 0, b"one\n"), FileChunk("plan.yaml", 0, b"it's $(a) plan\n"))[0]
         == "0"
@@ -46,13 +46,13 @@ def test_a_copy_can_be_appended_to_and_rewritten(host: Host) -> None:
     assert (host.dir / "journal.jsonl").read_bytes() == b"new\n"
 
 
-def test_a_long_journal_with_every_byte_but_nul_is_copied_unchanged(host: Host) -> None:
+def test_a_long_journal_with_every_byte_but_nul_is_copied_unchanged(host: ScriptHost) -> None:
     data = (bytes(range(1, 256)) + b"\n") * 4000
     assert keep(host, Claim(1), FileChunk("journal.jsonl", 0, data))[0] == "0"
     assert (host.dir / "journal.jsonl").read_bytes() == data
 
 
-def test_a_superseded_engine_writes_nothing(host: Host) -> None:
+def test_a_superseded_engine_writes_nothing(host: ScriptHost) -> None:
     assert keep(host, Claim(5), FileChunk("journal.jsonl", 0, b"new\n"))[0] == "0"
     code, err = keep(host, Claim(4), FileChunk("journal.jsonl", 0, b"old\n"))
     assert code == "97"
@@ -60,12 +60,12 @@ def test_a_superseded_engine_writes_nothing(host: Host) -> None:
     assert (host.dir / "journal.jsonl").read_bytes() == b"new\n"
 
 
-def test_no_copy_is_written_if_the_run_directory_is_gone(host: Host) -> None:
+def test_no_copy_is_written_if_the_run_directory_is_gone(host: ScriptHost) -> None:
     host.dir.rmdir()
     assert keep(host, Claim(1), FileChunk("journal.jsonl", 0, b"x"))[0] == "95"
 
 
-def test_what_was_taken_over_is_not_taken_back_by_a_higher_number(host: Host) -> None:
+def test_what_was_taken_over_is_not_taken_back_by_a_higher_number(host: ScriptHost) -> None:
     """A forgotten machine starts its engine anew: its epoch is higher, and it does not know who came after it."""
     piece = FileChunk("journal.jsonl", 0, b"x\n")
     assert keep(host, Claim(1, "aa"), piece)[0] == "0"
@@ -79,7 +79,7 @@ def test_what_was_taken_over_is_not_taken_back_by_a_higher_number(host: Host) ->
     assert (host.dir / "epoch").read_text() == "4 ee\n"
 
 
-def test_two_that_adopt_at_once_do_not_both_have_it(host: Host) -> None:
+def test_two_that_adopt_at_once_do_not_both_have_it(host: ScriptHost) -> None:
     piece = FileChunk("journal.jsonl", 0, b"x\n")
     assert keep(host, Claim(7, "aa", (ANY_OWNER,)), piece)[0] == "0"
     code, err = keep(host, Claim(7, "bb", (ANY_OWNER,)), piece)
@@ -88,7 +88,7 @@ def test_two_that_adopt_at_once_do_not_both_have_it(host: Host) -> None:
     assert keep(host, Claim(7, "aa", (ANY_OWNER,)), piece)[0] == "0"
 
 
-def test_who_took_a_run_over_is_told_by_the_copy_of_the_journal(host: Host, tmp_path: Path) -> None:
+def test_who_took_a_run_over_is_told_by_the_copy_of_the_journal(host: ScriptHost, tmp_path: Path) -> None:
     """By the line of the engine whose word stands beside the epoch, and no other's."""
     journal = Journal(tmp_path / "journal.jsonl")
     journal.append("engine", {"command": "run", "holder": "ops@laptop", "owner": "aa"})
@@ -105,14 +105,14 @@ def test_who_took_a_run_over_is_told_by_the_copy_of_the_journal(host: Host, tmp_
         golden(err)
 
 
-def test_a_directory_that_takes_no_copy_is_named(host: Host) -> None:
+def test_a_directory_that_takes_no_copy_is_named(host: ScriptHost) -> None:
     (host.dir / "copies.lock").mkdir()
     code, err = keep(host, Claim(1), FileChunk("journal.jsonl", 0, b"x"))
     assert (code, str(host.dir) in err) == ("1", True)
 
 
 @pytest.mark.parametrize("shell", [["/bin/sh", "-s"], ["bash", "--posix", "-s"]], ids=" ".join)
-def test_a_script_that_dies_ends_its_shell_too(host: Host, shell: list[str]) -> None:
+def test_a_script_that_dies_ends_its_shell_too(host: ScriptHost, shell: list[str]) -> None:
     """It waits for more scripts: without that, nobody would hear that this one gives no answer any more."""
     (host.dir / "epoch.lock").mkdir()
     guarded = remote_script.GuardedScripts(str(host.dir), "prod-1", Claim(1))
@@ -128,7 +128,7 @@ def test_a_script_that_dies_ends_its_shell_too(host: Host, shell: list[str]) -> 
 KEYS = {number: make_key(number).public_key for number in (1, 2)}
 
 
-def test_a_host_writes_down_each_engine_that_claims_it_and_its_key(host: Host) -> None:
+def test_a_host_writes_down_each_engine_that_claims_it_and_its_key(host: ScriptHost) -> None:
     piece = FileChunk("journal.jsonl", 0, b"x\n")
     for claim in (
         Claim(1, "aa", (), KEYS[1]),
@@ -145,7 +145,7 @@ def test_a_host_writes_down_each_engine_that_claims_it_and_its_key(host: Host) -
 
 
 @pytest.mark.parametrize("epoch", ["9" * 5000, "9" * 17, "", "x", "-1", "1e9"])
-def test_an_impossible_epoch_does_not_lock_an_engine_out(host: Host, epoch: str) -> None:
+def test_an_impossible_epoch_does_not_lock_an_engine_out(host: ScriptHost, epoch: str) -> None:
     (host.dir / "epoch").write_text(f"{epoch} zz\n")
     assert keep(host, Claim(10**12 + 1, "aa", (ANY_OWNER,), KEYS[1]), FileChunk("journal.jsonl", 0, b"x\n"))[0] == "0"
     assert (host.dir / "epoch").read_text() == f"{10**12 + 1} aa\n"

@@ -10,7 +10,7 @@ from runbook.hosts.remote_script import GuardedScripts
 from runbook.model.step import Command
 from runbook.model.step_output import GAP, KEPT_BYTES
 from runbook.model.transport import Claim
-from tests.support.script_host import TOOLS, Host
+from tests.support.script_host import TOOLS, ScriptHost
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not TOOLS, reason="needs util-linux and coreutils")]
 DEAF_CHILD = "(trap '' TERM; exec sleep 60 >alive) & echo began; wait"
@@ -18,7 +18,7 @@ DEAF_CHILD = "(trap '' TERM; exec sleep 60 >alive) & echo began; wait"
 
 @pytest.fixture
 def host(tmp_path, monkeypatch):
-    host = Host(tmp_path, ["/bin/sh"])
+    host = ScriptHost(tmp_path, ["/bin/sh"])
     monkeypatch.setattr("runbook.hosts.remote_script.HOST_LOCK_PATH", str(host.lock))
     os.mkfifo(host.dir / "alive")
     return host

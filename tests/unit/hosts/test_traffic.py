@@ -19,6 +19,7 @@ from runbook.hosts.traffic import (
     silence_by_host,
     watch_host,
 )
+from tests.support.fake.clock import FakeClock
 
 
 class Connection:
@@ -32,25 +33,15 @@ class Connection:
         return self.ago
 
 
-class Clock:
-    """The clock of the module."""
-
-    def __init__(self) -> None:
-        self.now = 1000.0
-
-    def monotonic(self) -> float:
-        return self.now
-
-
 @pytest.fixture
-def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
-    clock = Clock()
+def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
+    clock = FakeClock(1000.0)
     monkeypatch.setattr(traffic, "time", clock)
     monkeypatch.setattr(traffic, "_WATCHED", {})
     return clock
 
 
-def test_a_host_is_silent_since_its_last_sign_of_life(clock: Clock) -> None:
+def test_a_host_is_silent_since_its_last_sign_of_life(clock: FakeClock) -> None:
     m3 = Connection(ago=0.5)
     with watch_host("m3", m3):
         assert silence_by_host() == {"m3": 0.5}
@@ -67,7 +58,7 @@ def test_a_host_is_silent_since_its_last_sign_of_life(clock: Clock) -> None:
         assert silence_by_host() == {"m3": pytest.approx(0.1)}
 
 
-def test_only_hosts_that_are_waited_for_are_reported(clock: Clock) -> None:
+def test_only_hosts_that_are_waited_for_are_reported(clock: FakeClock) -> None:
     m1 = Connection(None)
     with watch_host("m1", m1):
         clock.now += 60
@@ -78,7 +69,7 @@ def test_only_hosts_that_are_waited_for_are_reported(clock: Clock) -> None:
         assert silence_by_host() == {"m1": 0}, "what was before is not known"
 
 
-def test_an_upload_is_reported_while_it_lasts(clock: Clock) -> None:
+def test_an_upload_is_reported_while_it_lasts(clock: FakeClock) -> None:
     m1 = Connection()
     with watch_host("m1", m1):
         assert active_uploads() == {}

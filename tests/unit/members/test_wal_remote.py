@@ -19,7 +19,7 @@ from runbook.model.step import Command, Result
 from runbook.operate.late_rollback.rollback_source import scan_host_log
 from tests.support.golden import golden
 from tests.support.local_hosts import LocalHosts
-from tests.support.wal import Files, new_cluster_log, put, read
+from tests.support.wal import LogFiles, new_cluster_log, put, read
 
 
 def laid(place: Path, files: Mapping[str, bytes], *, spare: int = 64 << 20) -> str:
@@ -32,7 +32,7 @@ def laid(place: Path, files: Mapping[str, bytes], *, spare: int = 64 << 20) -> s
     return str(place)
 
 
-def big(last: int = 40, size: int = 200_000) -> Files:
+def big(last: int = 40, size: int = 200_000) -> LogFiles:
     """Several MB in three files."""
     files = new_cluster_log()
     for index in range(2, last + 1):

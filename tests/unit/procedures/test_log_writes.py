@@ -6,7 +6,7 @@ import pytest
 
 from runbook.procedures.etcd import scripts
 from runbook.procedures.etcd.outage_questions import ANY_OBJECT, ONLY_LEASES
-from tests.support.wal import Files, proto, put
+from tests.support.wal import LogFiles, proto, put
 
 PREALLOCATED = 1 << 16
 REVOKE = proto((9, proto((1, 0x1234))))
@@ -25,7 +25,7 @@ def save(log, directory):
 
 @pytest.fixture
 def log(tmp_path):
-    files = Files().cut().entry(1, 1, put(OBJECT)).cut(2).entry(2, 1, put(OBJECT, "\0" * 300))
+    files = LogFiles().cut().entry(1, 1, put(OBJECT)).cut(2).entry(2, 1, put(OBJECT, "\0" * 300))
     save(files, tmp_path)
     return files
 

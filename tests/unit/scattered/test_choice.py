@@ -9,7 +9,7 @@ from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import copy_from_content
 from tests.support import seeds
-from tests.support.following import Site
+from tests.support.following import FollowedStore
 from tests.support.store import FilledStore
 from tests.unit.scattered import named_sources, pool, reassurance, without_lab
 from tests.unit.scattered.generator import DATA, Placed, Scene, scatter
@@ -100,7 +100,7 @@ def test_a_plan_can_name_the_log_of_revisions_that_were_used_twice(triage, tmp_p
     for one in store(triage, "first", "unbumped"):
         one.write(tmp_path)
     *_, base = (one for one in store(triage, "first") if one.kind == "base")
-    site, last = Site(tmp_path, ()), triage.pool.states["first"][-1]
+    site, last = FollowedStore(tmp_path, ()), triage.pool.states["first"][-1]
     site.shelf, site.keys = FilledStore(tmp_path / "m1/backup"), {"identityFile": str(triage.pool.key)}
     with local_snapshot(site.plan(f"latest&name={base.origin.name}&until={last.revision}"), "again", None) as plan:
         built = content.read(plan.snapshot.path)

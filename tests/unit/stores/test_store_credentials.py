@@ -18,7 +18,7 @@ from runbook.model.plan import StoreLocation
 from runbook.stores.base import StoreTrouble
 from runbook.stores.objects import ObjectStorage
 from runbook.stores.providers import aws, azure
-from tests.support.mock_store import ACCOUNT, Answer, error, running_mock_store
+from tests.support.mock_store import ACCOUNT, StoreAnswer, error, running_mock_store
 
 KEYS = "aws_access_key_id = base\naws_secret_access_key = SECRET\n"
 ROLE = "role_arn = arn:aws:iam::111122223333:role/backup\nsource_profile = backup\n"
@@ -147,7 +147,7 @@ def test_the_default_keys_of_the_credentials_file_are_used(mock, profile, monkey
 
 def test_a_role_is_assumed(mock, profile):
     profile(KEYS + ROLE)
-    mock.refuse(lambda request: b"Action=AssumeRole" in request.body, Answer(200, ASSUMED))
+    mock.refuse(lambda request: b"Action=AssumeRole" in request.body, StoreAnswer(200, ASSUMED))
     mock.open().write("a.db", [b"x"])
     assert signer(mock)[0] == "assumed"
     assert mock.requests[-1].headers["x-amz-security-token"] == "token"
@@ -156,7 +156,9 @@ def test_a_role_is_assumed(mock, profile):
 
 def test_a_role_that_is_refused_never_falls_back_to_the_base_keys(mock, profile):
     profile(KEYS + ROLE)
-    mock.refuse(lambda _: True, Answer(403, f"<Response>{error(403, 'AccessDenied', 'not trusted').body}</Response>"))
+    mock.refuse(
+        lambda _: True, StoreAnswer(403, f"<Response>{error(403, 'AccessDenied', 'not trusted').body}</Response>")
+    )
     caught = failure(mock.open)
     assert (caught.reason, "not trusted" in caught.what) == ("no-credentials", True)
     assert {request.path for request in mock.requests} == {"/"}
@@ -180,7 +182,8 @@ def test_single_sign_on_works_and_a_missing_login_names_the_login_command(mock, 
         (cache / "e274eeff768c6396088ec6eb091f4bf4d47ab1e0.json").write_text(json.dumps(login))  # SHA-1 of "work"
     keys = {"accessKeyId": "sso", "secretAccessKey": "s", "sessionToken": "t", "expiration": 4070908800000}
     mock.refuse(
-        lambda request: request.path == "/federation/credentials", Answer(200, json.dumps({"roleCredentials": keys}))
+        lambda request: request.path == "/federation/credentials",
+        StoreAnswer(200, json.dumps({"roleCredentials": keys})),
     )
     argv = [sys.executable, "-m", "runbook", "snapshot", "list", "s3://bucket/p", "--endpoint", mock.endpoint]
     done = subprocess.run(argv, capture_output=True, text=True, check=False)
@@ -208,7 +211,7 @@ def test_a_container_s_role_comes_after_the_profile(mock, profile, monkeypatch, 
     monkeypatch.setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", f"{mock.endpoint}/role")
     monkeypatch.setenv("AWS_CONTAINER_AUTHORIZATION_TOKEN", "dummy")
     keys = {"AccessKeyId": "container", "SecretAccessKey": "s", "Token": "t", "Expiration": "2099-01-01T00:00:00Z"}
-    mock.refuse(lambda request: request.headers["Authorization"] == "dummy", Answer(200, json.dumps(keys)))
+    mock.refuse(lambda request: request.headers["Authorization"] == "dummy", StoreAnswer(200, json.dumps(keys)))
     mock.open().entries()
     assert signer(mock)[0] == key
 
@@ -220,7 +223,7 @@ def test_a_web_identity_needs_no_configuration_file(mock, monkeypatch, tmp_path)
     monkeypatch.setenv("AWS_WEB_IDENTITY_TOKEN_FILE", str(tmp_path / "token"))
     monkeypatch.setenv("AWS_ROLE_ARN", "arn:aws:iam::111122223333:role/backup")
     assumed = ASSUMED.replace("AssumeRole", "AssumeRoleWithWebIdentity")
-    mock.refuse(lambda request: b"WebIdentityToken=dummy" in request.body, Answer(200, assumed))
+    mock.refuse(lambda request: b"WebIdentityToken=dummy" in request.body, StoreAnswer(200, assumed))
     mock.open().entries()
     assert signer(mock)[0] == "assumed"
 
@@ -249,8 +252,8 @@ def test_a_profile_without_keys_leaves_the_machine_s_role(mock, profile, monkeyp
     profile("region = eu-west-1\n")
     monkeypatch.delenv("AWS_EC2_METADATA_DISABLED")  # the metadata service is the mock
     keys = {"AccessKeyId": "machine", "SecretAccessKey": "s", "Token": "t", "Expiration": "2099-01-01T00:00:00Z"}
-    mock.refuse(lambda request: request.path.endswith("/role"), Answer(200, json.dumps(keys)))
-    mock.refuse(lambda request: request.path.startswith("/latest/"), Answer(200, "role"))
+    mock.refuse(lambda request: request.path.endswith("/role"), StoreAnswer(200, json.dumps(keys)))
+    mock.refuse(lambda request: request.path.startswith("/latest/"), StoreAnswer(200, "role"))
     mock.open().entries()
     assert signer(mock) == ("machine", "eu-west-1")
 

@@ -13,7 +13,7 @@ from runbook.stores.base import AlreadyThere, StoreTrouble
 from runbook.stores.providers import aws
 from runbook.stores.sidecar import SUFFIX
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
-from tests.support.mock_store import RESET, Answer, disable_retries, error, running_mock_store, tag
+from tests.support.mock_store import RESET, StoreAnswer, disable_retries, error, running_mock_store, tag
 from tests.support.snapshot_file import keyspace, snapshot
 
 NOW = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
@@ -48,7 +48,7 @@ def test_an_upload_is_read_back_only_if_its_etag_cannot_be_compared(mock, form):
     def rule(request):
         if completes(request):
             mock.usual(request)
-            return Answer(200, f"<Result><ETag>{form.format(tag(mock.files[request.name]))}</ETag></Result>")
+            return StoreAnswer(200, f"<Result><ETag>{form.format(tag(mock.files[request.name]))}</ETag></Result>")
         return None
 
     mock.rules.append(rule)
@@ -111,7 +111,7 @@ def test_an_upload_is_never_begun_again_without_its_first_pieces(mock):
     "refusal",
     [
         error(501, "NotImplemented", "A header you provided implies functionality that is not implemented"),
-        Answer(501),
+        StoreAnswer(501),
         error(400, "NotImplemented"),
         error(400, "InvalidArgument", "Unsupported header 'If-None-Match' received for this API call."),
     ],
@@ -139,7 +139,7 @@ def test_conditional_writes_can_be_switched_off(mock, monkeypatch):
     [
         RESET,
         error(500, "InternalError"),
-        Answer(429),
+        StoreAnswer(429),
         error(400, "RequestTimeout"),
         error(409, "ConditionalRequestConflict"),
         error(499, "ClientDisconnected"),
@@ -197,7 +197,7 @@ def test_no_failing_request_deletes_an_uploaded_snapshot(mock, monkeypatch, numb
 
 
 def test_a_snapshot_that_the_list_lacks_stays_with_its_sidecar(mock):
-    mock.refuse(lambda request: not request.name, Answer(200, "<ListBucketResult></ListBucketResult>"))
+    mock.refuse(lambda request: not request.name, StoreAnswer(200, "<ListBucketResult></ListBucketResult>"))
     with pytest.raises(StoreTrouble):
         shipped(mock)
     assert len(mock.files) == 2
@@ -216,7 +216,7 @@ def test_a_snapshot_that_the_list_lacks_stays_with_its_sidecar(mock):
         ("s3", error(403, "InvalidObjectState", "wrong storage class"), "archived", "wrong storage class"),
         ("s3", error(400, "KMS.DisabledException", "key/1 is disabled"), "kms-key", "key/1 is disabled"),
         ("s3", error(403, "QuotaExceeded", "1\n  TiB\x1b[2J"), "full", "1 TiB"),
-        ("s3", Answer(413, "<html><h1>Too large for nginx</h1></html>"), "", "Too large for nginx"),
+        ("s3", StoreAnswer(413, "<html><h1>Too large for nginx</h1></html>"), "", "Too large for nginx"),
         ("s3", error(400, "Bad", "see https://host/a?sig=hidden " + "x " * 500), "", "see …"),
         ("gs", error(403, "UserProjectAccountProblem", "Billing is off."), "denied", "Billing is off"),
         ("az", error(409, "BlobArchived", "Archived.\nRequestId:1\nTime:2"), "archived", "(BlobArchived: Archived)"),

@@ -17,7 +17,7 @@ from runbook.supervisors.static_pods.observer import FLAGS_OF_IMAGE
 from runbook.supervisors.systemd import host_config, unit
 from runbook.supervisors.systemd.supervisor import Units
 from tests.support.healthy_cluster import NODES, PLAN
-from tests.support.tool_hosts import COMMON, IMAGE, Host
+from tests.support.tool_hosts import COMMON, IMAGE, ToolHost
 from tests.support.units import FakeUnit
 
 UNITS = Units(Target(replace(PLAN, runs_as=replace(PLAN.runs_as, etcd_unit="etcd.service")), RunInputs(), NODES[0]))
@@ -29,7 +29,7 @@ def host(tmp_path, monkeypatch):
     (tmp_path / "bin").mkdir()
     for name in COMMON:
         (tmp_path / "bin" / name).symlink_to(shutil.which(name) or name)
-    return Host(tmp_path, "containerd")
+    return ToolHost(tmp_path, "containerd")
 
 
 @pytest.fixture

@@ -22,7 +22,8 @@ from runbook.survey.discovering import data
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage import examine, membership
 from tests.support.discovered_hosts import IPS, Machines, cluster, places, with_edited_manifest
-from tests.support.healthy_cluster import PLAN, RUN_INPUTS, FakeClock, FakeHosts, not_ok, plain_argv
+from tests.support.fake.clock import FakeClock
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, HealthyHosts, not_ok, plain_argv
 
 pytestmark = pytest.mark.slow
 ASKED = init.InitRequest(tuple(IPS.values()), Ssh(), verb="triage")
@@ -95,7 +96,7 @@ def test_an_early_look_that_fails_is_not_checked(monkeypatch):
 def test_the_checks_read_no_manifest_and_no_member_list_again(monkeypatch):
     facts, _ = triage(monkeypatch)
     plan = replace(PLAN, nodes=tuple(host.node for host in facts.hosts))
-    hosts, targets = FakeHosts(plan), [Target(plan, RUN_INPUTS, node) for node in plan.nodes]
+    hosts, targets = HealthyHosts(plan), [Target(plan, RUN_INPUTS, node) for node in plan.nodes]
     reported_findings = inspect(
         CheckList("", (Manifests(), Members())), plan, RUN_INPUTS, hosts, targets, FakeClock(), known=facts
     )

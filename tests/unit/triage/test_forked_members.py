@@ -24,7 +24,7 @@ from runbook.triage.member_data import judge_disks
 from runbook.triage.run import replay
 from tests.support.repair_plans import plan
 from tests.support.snapshot_file import keyspace, revision
-from tests.support.wal import CLUSTER, Files, proto, put
+from tests.support.wal import CLUSTER, LogFiles, proto, put
 from tests.support.written_disks import CONFIG, url
 from tests.unit.triage.sketches import changed, cluster, decide, facts_of, situation
 
@@ -57,7 +57,7 @@ FORKED = Data(((LATE, "v"),))
 
 def write_log(directory, data, node, voters):
     entries = list(enumerate((*COMMON, *data.writes), len(voters) + 1))
-    files = Files(data.cluster_id, node)
+    files = LogFiles(data.cluster_id, node)
     if data.is_log_purged:
         entries = entries[-3:]
         files.cut(entries[0][0]).snap(entries[0][0] - 1, data.term, voters)

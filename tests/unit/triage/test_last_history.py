@@ -14,12 +14,12 @@ from runbook.triage.history_contents import compare_histories
 from runbook.triage.last_history import with_last_history
 from runbook.triage.member_data import judge_disks
 from runbook.triage.run import replay
-from tests.support.passed_over_disks import WIPED, Host, disks_of
+from tests.support.passed_over_disks import WIPED, HostWithDisk, disks_of
 from tests.support.split_histories import split_cluster
 from tests.unit.triage.sketches import changed, cluster, decide, facts_of, situation
 
-FORCED = Host("forced", 0, 40, 3, removed=(2, 3))
-RUINED = Host("old", 25, 25, damaged=True)
+FORCED = HostWithDisk("forced", 0, 40, 3, removed=(2, 3))
+RUINED = HostWithDisk("old", 25, 25, damaged=True)
 BACKUP = FoundCopy("file:///b.db", CopyKind.BACKUP, CopyState.VERIFIED, "", snapshot=SnapshotCandidate("file:///b.db"))
 
 
@@ -36,7 +36,7 @@ def examined(place, third=RUINED, change=lambda c: c):
         )
 
 
-@pytest.mark.parametrize("third", [RUINED, Host("old", 25)], ids=["damaged", "gone"])
+@pytest.mark.parametrize("third", [RUINED, HostWithDisk("old", 25)], ids=["damaged", "gone"])
 def test_the_only_usable_history_is_recommended(tmp_path, third):
     file = tmp_path / saved.FILE_NAME
     file.write_text(saved.serialize(facts_of(examined(tmp_path, third))))

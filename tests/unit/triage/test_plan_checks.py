@@ -15,7 +15,8 @@ from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import MemberDataState
 from runbook.triage import plan_checks, run
 from tests.support.discovered_hosts import with_edited_manifest
-from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts, change_answer, fixed_answer, manifests_output
+from tests.support.fake.clock import FakeClock
+from tests.support.healthy_cluster import DB, PLAN, HealthyHosts, change_answer, fixed_answer, manifests_output
 from tests.support.live_triage import BACKUP, PLANS, live  # noqa: F401
 from tests.support.triage_reports import check_report
 from tests.unit.triage import sketches
@@ -27,7 +28,7 @@ NO_ROOM = Finding("DiskSpace", "m1", Severity.BLOCKS, "1 MiB is free", "free som
 
 def blockers(monkeypatch, source, size=1, planned=PLAN.nodes, heard=PLAN.nodes, changes=()):
     """Return what the real checks of a restore find on healthy hosts, and the hosts that they have asked."""
-    hosts = FakeHosts(PLAN, changes)
+    hosts = HealthyHosts(PLAN, changes)
     monkeypatch.setattr(plan_checks, "connect", lambda *_: hosts)
     monkeypatch.setattr(plan_checks, "RealClock", FakeClock)
     nodes = [{"name": node.name, "host": node.host, "peerURLs": list(node.peer_urls)} for node in planned]
@@ -78,7 +79,7 @@ def triage(live, monkeypatch):  # noqa: F811
     def with_finding(states, finding, damage=None, **more):
         left = [[finding]]
         monkeypatch.setattr(plan_checks.PlanChecks, "find_blockers", REAL)
-        monkeypatch.setattr(plan_checks, "connect", lambda *_: FakeHosts(PLAN))
+        monkeypatch.setattr(plan_checks, "connect", lambda *_: HealthyHosts(PLAN))
         monkeypatch.setattr(plan_checks, "inspect", lambda *_, known: left.pop() if left else [])
         facts = sketches.facts_of(sketches.changed(sketches.cluster(states, **more), **damage or {}))
         hosts = (replace(host, place=replace(host.place, host=f"10.0.1.{n}")) for n, host in enumerate(facts.hosts, 10))

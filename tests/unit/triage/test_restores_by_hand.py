@@ -18,7 +18,7 @@ from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.stores.sidecar import with_signature
 from runbook.triage.disk_copies import SetAsideDirectory
 from tests.support.cluster_data import CONFIG, NAMESPACE, UID, namespace_json
-from tests.support.following import Site
+from tests.support.following import FollowedStore
 from tests.support.local_copies import with_copies
 from tests.support.members import CopiedDisk, cluster
 from tests.support.objects import run_for_json
@@ -34,7 +34,7 @@ def site(tmp_path, monkeypatch):
         etcd.put(NAMESPACE.decode(), namespace_json())
         etcd.put(CONFIG.decode())
         write(etcd, "early", 20, minutes_ago=60)
-        made = Site(tmp_path, [etcd])
+        made = FollowedStore(tmp_path, [etcd])
         monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", made.keys["identityFile"])
         yield made
 

@@ -17,7 +17,7 @@ from runbook.view.report.html import TITLES
 from runbook.view.status_page.content import OVER
 from tests.support import lifelike
 from tests.support.journal_chain import append_chained, make_key
-from tests.support.page_site import Site
+from tests.support.page_site import PageSite
 from tests.support.report_pages import SOME, journal_with_text
 from tests.support.waits import set_waits
 
@@ -40,10 +40,10 @@ def run() -> Iterator[lifelike.ReportedRun]:
 
 
 @pytest.fixture
-def site(tmp_path: Path, run: lifelike.ReportedRun, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+def site(tmp_path: Path, run: lifelike.ReportedRun, monkeypatch: pytest.MonkeyPatch) -> Iterator[PageSite]:
     """A run in its outage."""
     set_waits(monkeypatch, board_poll=0.1)
-    site = Site(tmp_path, run.lines, run.plan)
+    site = PageSite(tmp_path, run.lines, run.plan)
     site.grow(next(i for i, line in enumerate(run.lines) if line.get("step") == "StartApiServers"))
     with site.up():
         yield site
@@ -57,7 +57,7 @@ def open_page(tmp_path: Path) -> Iterator[Open]:
     """Open the URL that is printed, in a new browser."""
     opened: list[webdriver.Chrome] = []
 
-    def open_(site: Site, *, scripts: bool = True) -> webdriver.Chrome:
+    def open_(site: PageSite, *, scripts: bool = True) -> webdriver.Chrome:
         options = webdriver.ChromeOptions()
         options.binary_location = CHROMIUM
         for argument in ("headless=new", "no-sandbox", "disable-dev-shm-usage", f"user-data-dir={tmp_path}/browser"):
@@ -90,7 +90,7 @@ def structure(browser: webdriver.Chrome) -> str:
     return str(found)
 
 
-def test_the_page_moves_with_the_run_and_stops_asking_at_its_end(site: Site, open_page: Open) -> None:
+def test_the_page_moves_with_the_run_and_stops_asking_at_its_end(site: PageSite, open_page: Open) -> None:
     browser = open_page(site)
     assert browser.current_url == f"http://localhost:{site.server.port}/"
     assert STILL_DOWN.fullmatch(text(browser, "outage-times"))
@@ -112,7 +112,7 @@ def test_the_page_moves_with_the_run_and_stops_asking_at_its_end(site: Site, ope
     assert TITLES["complete"] in moved
 
 
-def test_the_script_makes_the_same_page_as_the_server(site: Site, open_page: Open) -> None:
+def test_the_script_makes_the_same_page_as_the_server(site: PageSite, open_page: Open) -> None:
     browser = open_page(site)
     site.grow()
     until(browser, "note", OVER)
@@ -121,7 +121,7 @@ def test_the_script_makes_the_same_page_as_the_server(site: Site, open_page: Ope
     assert structure(browser) == moved
 
 
-def test_a_lost_connection_is_visible(site: Site, open_page: Open) -> None:
+def test_a_lost_connection_is_visible(site: PageSite, open_page: Open) -> None:
     browser = open_page(site)
     until(browser, "note", " UTC")
     site.server.server_close()
@@ -129,7 +129,7 @@ def test_a_lost_connection_is_visible(site: Site, open_page: Open) -> None:
     assert STILL_DOWN.fullmatch(text(browser, "outage-times")), "the last state stays"
 
 
-def test_without_a_script_the_page_shows_the_last_state_and_is_reloaded(site: Site, open_page: Open) -> None:
+def test_without_a_script_the_page_shows_the_last_state_and_is_reloaded(site: PageSite, open_page: Open) -> None:
     browser = open_page(site, scripts=False)
     assert STILL_DOWN.fullmatch(text(browser, "outage-times"))
     site.grow()
@@ -139,7 +139,7 @@ def test_without_a_script_the_page_shows_the_last_state_and_is_reloaded(site: Si
 @pytest.mark.parametrize("width", [320, 390, 1280])
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 def test_the_page_fits_and_has_the_colours_of_the_device(
-    site: Site, open_page: Open, width: int, scheme: str, tmp_path: Path
+    site: PageSite, open_page: Open, width: int, scheme: str, tmp_path: Path
 ) -> None:
     browser = open_page(site)
     size = {"width": width, "height": 844, "deviceScaleFactor": 1, "mobile": width < 800}
@@ -162,7 +162,7 @@ def test_no_text_becomes_an_element_in_the_browser(tmp_path: Path, open_page: Op
         {name: value for name, value in line.items() if name not in ("seq", "prev")}
         for line in journal_with_text(hostile)
     )
-    site = Site(tmp_path, scan(append_chained(make_key(), *plain))[0])
+    site = PageSite(tmp_path, scan(append_chained(make_key(), *plain))[0])
     site.grow(1)
     with site.up():
         browser = open_page(site)

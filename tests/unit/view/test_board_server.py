@@ -19,7 +19,7 @@ from runbook.view.report.html import TITLES
 from runbook.view.status_page import server
 from runbook.view.status_page.access import PageAccess
 from tests.support import lifelike
-from tests.support.page_site import Site
+from tests.support.page_site import PageSite
 from tests.support.waits import set_waits
 
 SECRET = "prod-eu1"
@@ -34,16 +34,16 @@ def told() -> Iterator[lifelike.ReportedRun]:
 
 
 @pytest.fixture
-def still(tmp_path: Path, told: lifelike.ReportedRun, monkeypatch: pytest.MonkeyPatch) -> Site:
+def still(tmp_path: Path, told: lifelike.ReportedRun, monkeypatch: pytest.MonkeyPatch) -> PageSite:
     """A site that is not up yet; its run is half done."""
     set_waits(monkeypatch, board_poll=0.02)
-    site = Site(tmp_path, told.lines, told.plan)
+    site = PageSite(tmp_path, told.lines, told.plan)
     site.grow(len(told.lines) // 2)
     return site
 
 
 @pytest.fixture
-def site(still: Site) -> Iterator[Site]:
+def site(still: PageSite) -> Iterator[PageSite]:
     with still.up():
         yield still
 
@@ -51,7 +51,7 @@ def site(still: Site) -> Iterator[Site]:
 # Who gets in.
 
 
-def test_the_token_is_exchanged_for_a_cookie_and_leaves_the_url(site: Site) -> None:
+def test_the_token_is_exchanged_for_a_cookie_and_leaves_the_url(site: PageSite) -> None:
     answer = site.ask(f"/?token={site.access.token}", Cookie="")
     assert (answer.status, answer.headers["Location"]) == (303, "/")
     cookie, *flags = answer.headers["Set-Cookie"].split("; ")
@@ -62,7 +62,7 @@ def test_the_token_is_exchanged_for_a_cookie_and_leaves_the_url(site: Site) -> N
 
 @pytest.mark.parametrize("path", ["/", "/events", "/?token=", "/?token=wrong", "/?x", "/nothing"])
 @pytest.mark.parametrize("cookie", ["", "runbook=1", "NAME=", "NAME=wrong", "NAME=TOKEN", "NAME=SESSION\xe9"])
-def test_without_token_and_cookie_there_is_nothing_to_see(site: Site, path: str, cookie: str) -> None:
+def test_without_token_and_cookie_there_is_nothing_to_see(site: PageSite, path: str, cookie: str) -> None:
     access = site.access
     cookie = (
         cookie.replace("NAME", access.cookie_name).replace("TOKEN", access.token).replace("SESSION", access.session)
@@ -84,7 +84,7 @@ def test_each_server_has_other_secrets() -> None:
     "host",
     ["evil.example", "127.0.0.1.evil.example", "localhost.evil.example", "evil@127.0.0.1", "127.0.0.1/x", "", "::1"],
 )
-def test_another_name_is_refused_also_with_the_cookie_or_the_token(site: Site, host: str) -> None:
+def test_another_name_is_refused_also_with_the_cookie_or_the_token(site: PageSite, host: str) -> None:
     for path in ("/", f"/?token={site.access.token}", "/events"):
         answer = site.ask(path, Host=host or " ")
         assert answer.status == 403
@@ -93,7 +93,7 @@ def test_another_name_is_refused_also_with_the_cookie_or_the_token(site: Site, h
 
 
 @pytest.mark.parametrize("host", ["localhost:9000", "LOCALHOST", "127.0.0.1", "[::1]:80", "10.0.0.5:8443"])
-def test_a_host_header_with_a_forwarded_port_or_an_address_is_accepted(site: Site, host: str) -> None:
+def test_a_host_header_with_a_forwarded_port_or_an_address_is_accepted(site: PageSite, host: str) -> None:
     assert site.ask(Host=host).status == 200
 
 
@@ -104,7 +104,7 @@ def test_the_configured_name_is_accepted_as_the_host_header() -> None:
 
 
 @pytest.mark.parametrize("hosts", [(), ("localhost", "evil.example"), ("localhost", "localhost")])
-def test_there_is_exactly_one_host_header(site: Site, hosts: tuple[str, ...]) -> None:
+def test_there_is_exactly_one_host_header(site: PageSite, hosts: tuple[str, ...]) -> None:
     lines = ["GET / HTTP/1.1", f"Cookie: {site.cookie}", *(f"Host: {host}" for host in hosts)]
     assert raw(site, "\r\n".join([*lines, "", ""]).encode()).startswith(b"HTTP/1.0 403 ")
 
@@ -112,7 +112,7 @@ def test_there_is_exactly_one_host_header(site: Site, hosts: tuple[str, ...]) ->
 # What everybody else gets.
 
 
-def raw(site: Site, request: bytes) -> bytes:
+def raw(site: PageSite, request: bytes) -> bytes:
     """Send these bytes, and read until the server closes the connection."""
     with socket.create_connection(("127.0.0.1", site.server.port), timeout=20) as connection:
         connection.sendall(request)
@@ -120,13 +120,13 @@ def raw(site: Site, request: bytes) -> bytes:
 
 
 @pytest.mark.parametrize("method", ["POST", "PUT", "DELETE", "PATCH", "OPTIONS", "TRACE", "CONNECT", "get", "X"])
-def test_the_page_can_only_be_read(site: Site, method: str) -> None:
+def test_the_page_can_only_be_read(site: PageSite, method: str) -> None:
     answer = site.ask("/", method)
     assert (answer.status, answer.headers["Allow"]) == (405, "GET, HEAD")
     assert SECRET not in answer.body
 
 
-def test_a_head_request_gets_the_headers_alone(site: Site) -> None:
+def test_a_head_request_gets_the_headers_alone(site: PageSite) -> None:
     for path in ("/", "/events", "/nothing"):
         get = site.ask(path) if path != "/events" else None
         head = site.ask(path, "HEAD")
@@ -147,7 +147,7 @@ def test_a_head_request_gets_the_headers_alone(site: Site) -> None:
         *("/board.js", "/journal.jsonl", "/events/", "/favicon.ico", "http://localhost/", "*", "/\\..\\x", "/\x00"),
     ],
 )
-def test_the_server_serves_no_files(site: Site, path: str) -> None:
+def test_the_server_serves_no_files(site: PageSite, path: str) -> None:
     request = f"GET {path} HTTP/1.1\r\nHost: localhost\r\nCookie: {site.cookie}\r\n\r\n".encode()
     answer = raw(site, request)
     assert answer.startswith(b"HTTP/1.0 404 ")
@@ -168,7 +168,7 @@ def test_the_server_serves_no_files(site: Site, path: str) -> None:
     ],
 )
 def test_a_broken_request_is_not_repeated_in_the_answer(
-    site: Site, request_: bytes, capfd: pytest.CaptureFixture[str]
+    site: PageSite, request_: bytes, capfd: pytest.CaptureFixture[str]
 ) -> None:
     with contextlib.suppress(ConnectionError):  # the answer may be lost if the server has not read everything
         answer = raw(site, request_)
@@ -179,7 +179,7 @@ def test_a_broken_request_is_not_repeated_in_the_answer(
     assert capfd.readouterr() == ("", "")
 
 
-def test_nothing_is_logged(site: Site, capfd: pytest.CaptureFixture[str]) -> None:
+def test_nothing_is_logged(site: PageSite, capfd: pytest.CaptureFixture[str]) -> None:
     for path in (f"/?token={site.access.token}", "/?token=wrong", "/", "/nothing"):
         site.ask(path)
     raw(site, f"GET /?token={site.access.token} HTTP/1.1 x\r\n\r\n".encode())
@@ -187,7 +187,7 @@ def test_nothing_is_logged(site: Site, capfd: pytest.CaptureFixture[str]) -> Non
 
 
 def test_an_error_of_the_page_is_reported_without_the_request(
-    site: Site, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+    site: PageSite, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(server, "render_page", Mock(side_effect=KeyError("\x1b[2J")))
     with pytest.raises(ConnectionError):
@@ -199,7 +199,7 @@ def test_an_error_of_the_page_is_reported_without_the_request(
 
 
 @pytest.mark.parametrize("path", ["/", "/nothing", "/?token=wrong", "/?token=TOKEN", "/events"])
-def test_every_answer_has_the_security_headers(site: Site, path: str) -> None:
+def test_every_answer_has_the_security_headers(site: PageSite, path: str) -> None:
     headers = site.ask(path.replace("TOKEN", site.access.token), "HEAD").headers
     assert headers["Cache-Control"] == "no-store"
     assert headers["Referrer-Policy"] == "no-referrer"
@@ -208,7 +208,7 @@ def test_every_answer_has_the_security_headers(site: Site, path: str) -> None:
     assert headers["Server"].strip() == "runbook", "no version of Python"
 
 
-def test_the_policy_allows_the_pages_own_script_and_style_and_nothing_else(site: Site) -> None:
+def test_the_policy_allows_the_pages_own_script_and_style_and_nothing_else(site: PageSite) -> None:
     answer = site.ask()
     policy = dict(part.split(" ", 1) for part in answer.headers["Content-Security-Policy"].split("; "))
     parsed = LexborHTMLParser(answer.body)
@@ -228,7 +228,7 @@ def test_the_policy_allows_the_pages_own_script_and_style_and_nothing_else(site:
 # How the page moves.
 
 
-def test_the_stream_has_first_everything_and_then_each_change(site: Site) -> None:
+def test_the_stream_has_first_everything_and_then_each_change(site: PageSite) -> None:
     with site.stream() as events:
         first = next(events)
         page = LexborHTMLParser(site.ask().body)
@@ -240,7 +240,7 @@ def test_the_stream_has_first_everything_and_then_each_change(site: Site) -> Non
         assert "plan" not in changed, "only what has changed"
 
 
-def test_the_stream_ends_with_the_run(site: Site) -> None:
+def test_the_stream_ends_with_the_run(site: PageSite) -> None:
     with site.stream() as events:
         next(events)
         site.grow()
@@ -251,7 +251,7 @@ def test_the_stream_ends_with_the_run(site: Site) -> None:
     assert not page.css("noscript"), "a page without a script is not reloaded any more"
 
 
-def test_the_page_keeps_its_last_state_while_the_journal_is_unreadable(site: Site) -> None:
+def test_the_page_keeps_its_last_state_while_the_journal_is_unreadable(site: PageSite) -> None:
     with site.stream() as events:
         state = next(events)["state"]
         site.run.journal_path.write_text("damaged\ndamaged\n")
@@ -262,7 +262,7 @@ def test_the_page_keeps_its_last_state_while_the_journal_is_unreadable(site: Sit
 
 
 @pytest.mark.slow
-def test_the_server_refuses_more_than_32_streams(site: Site) -> None:
+def test_the_server_refuses_more_than_32_streams(site: PageSite) -> None:
     with contextlib.ExitStack() as readers:
         for _ in range(32):
             next(readers.enter_context(site.stream()))
@@ -278,7 +278,7 @@ def test_the_server_refuses_more_than_32_streams(site: Site) -> None:
         assert next(events)
 
 
-def test_streams_end_with_the_server(still: Site) -> None:
+def test_streams_end_with_the_server(still: PageSite) -> None:
     with contextlib.ExitStack() as readers:
         with still.up():
             events = readers.enter_context(still.stream())
@@ -291,7 +291,7 @@ def test_streams_end_with_the_server(still: Site) -> None:
 
 @pytest.mark.parametrize("pause", [0.0, 0.05], ids=["silent", "one byte at a time"])
 @pytest.mark.slow
-def test_a_slow_reader_is_cut_off_and_delays_no_other(still: Site, pause: float) -> None:
+def test_a_slow_reader_is_cut_off_and_delays_no_other(still: PageSite, pause: float) -> None:
     still.patience = 0.5
     with still.up(), socket.create_connection(("127.0.0.1", still.server.port), timeout=20) as slow:
         assert still.ask().status == 200
@@ -304,7 +304,7 @@ def test_a_slow_reader_is_cut_off_and_delays_no_other(still: Site, pause: float)
         assert time.monotonic() < began + 10
 
 
-def test_too_many_connections_are_closed_at_once(still: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_too_many_connections_are_closed_at_once(still: PageSite, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(server, "MAX_CONNECTIONS", 3)
     with still.up(), contextlib.ExitStack() as stack:
         address = ("127.0.0.1", still.server.port)
@@ -319,7 +319,7 @@ def test_too_many_connections_are_closed_at_once(still: Site, monkeypatch: pytes
 # TLS.
 
 
-def test_over_tls_the_cookie_is_for_tls_only(still: Site, tmp_path: Path) -> None:
+def test_over_tls_the_cookie_is_for_tls_only(still: PageSite, tmp_path: Path) -> None:
     authority = Authority("ops-ca")
     files = tmp_path / "tls.crt", tmp_path / "tls.key"
     for file, pem in zip(files, authority.issue("ops", [SERVER], sans=["localhost"]), strict=True):

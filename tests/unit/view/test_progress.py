@@ -35,6 +35,7 @@ from runbook.view.progress.rows import Mark
 from runbook.view.progress.tracker import Tracker, _describe_failed_command
 from tests.support.fake.hosts import FakeHosts, FaultInjector
 from tests.support.fake.sessions import PROCEDURE, RUN, Simulation, plan
+from tests.support.fake.tty import FakeTty
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.steady import lines_with, steady_golden, without_clocks
@@ -547,11 +548,6 @@ def test_the_json_result_of_a_complete_run_has_exit_code_0() -> None:
 # Which one.
 
 
-class Terminal(io.StringIO):
-    def isatty(self) -> bool:
-        return True
-
-
 def test_the_live_view_is_for_terminals_that_want_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TERM", "xterm-256color")
     monkeypatch.delenv("NO_COLOR", raising=False)
@@ -559,14 +555,14 @@ def test_the_live_view_is_for_terminals_that_want_it(monkeypatch: pytest.MonkeyP
     def kind(output: str, err: io.StringIO) -> str:
         return type(make_listener(output, err, io.StringIO())).__name__
 
-    assert kind("text", Terminal()) == "LiveView"
+    assert kind("text", FakeTty()) == "LiveView"
     assert kind("text", io.StringIO()) == "PlainView"
-    assert kind("json", Terminal()) == "JsonView"
+    assert kind("json", FakeTty()) == "JsonView"
     monkeypatch.setenv("NO_COLOR", "1")
-    assert kind("text", Terminal()) == "PlainView"
+    assert kind("text", FakeTty()) == "PlainView"
     monkeypatch.delenv("NO_COLOR")
     monkeypatch.setenv("TERM", "dumb")
-    assert kind("text", Terminal()) == "PlainView"
+    assert kind("text", FakeTty()) == "PlainView"
 
 
 def test_what_this_machine_no_longer_knows_it_does_not_tell() -> None:

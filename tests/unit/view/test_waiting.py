@@ -16,14 +16,10 @@ from runbook.base.waits import WAITS
 from runbook.model.finding import Finding
 from runbook.view.progress import waiting
 from tests.support.driver.fake import FakeDriver
+from tests.support.fake.tty import FakeTty
 from tests.support.patching import everywhere
 from tests.support.patience import scale_seconds
 from tests.support.waits import set_waits
-
-
-class Terminal(io.StringIO):
-    def isatty(self) -> bool:
-        return True
 
 
 @pytest.fixture
@@ -57,12 +53,12 @@ def test_without_a_terminal_the_notice_is_repeated_only_seldom(quick: pytest.Mon
 def test_on_a_terminal_the_notice_is_one_line_that_is_erased_at_the_end(quick: pytest.MonkeyPatch) -> None:
     quick.setenv("TERM", "xterm")
     quick.delenv("NO_COLOR", raising=False)
-    text = said(Terminal(), 2)
+    text = said(FakeTty(), 2)
     assert text.startswith(f"{waiting.CLEAR}{LINE}{waiting.CLEAR}")
     assert text.endswith(waiting.CLEAR)
     assert "\n" not in text
     quick.setenv("NO_COLOR", "1")
-    assert waiting.CLEAR not in said(Terminal(), 1)
+    assert waiting.CLEAR not in said(FakeTty(), 1)
 
 
 def test_no_notice_is_shown_for_a_short_wait_or_without_progress_to_report(quick: pytest.MonkeyPatch) -> None:

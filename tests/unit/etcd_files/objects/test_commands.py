@@ -27,7 +27,7 @@ from runbook.etcd_files.objects.comparison import DatabaseComparison, find_diffe
 from runbook.etcd_files.objects.decoding import decode
 from runbook.etcd_files.objects.index import Index, WantedKeys
 from runbook.view.objects import format_differences
-from tests.support.following import Site
+from tests.support.following import FollowedStore
 from tests.support.golden import golden
 from tests.support.members import b64, cluster
 from tests.support.objects import run_command, run_for_json
@@ -487,7 +487,7 @@ def test_an_object_that_only_the_log_has_can_be_extracted(tmp_path: Path) -> Non
     name, key = "configmaps/shop/a", "/registry/configmaps/shop/a"
     with cluster(1) as (member,):
         member.put("/registry/namespaces/shop", made().decode())
-        site = Site(tmp_path, [member])
+        site = FollowedStore(tmp_path, [member])
         follower = site.follow()
         first = member.put(key, made(data="1").decode())
         member.put(key, made(data="2").decode())

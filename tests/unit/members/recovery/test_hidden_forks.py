@@ -18,7 +18,7 @@ from tests.support.passed_over_disks import (
     REELECTED,
     WHOLE,
     WIPED,
-    Host,
+    HostWithDisk,
     disks_of,
     recover,
     triage,
@@ -26,9 +26,9 @@ from tests.support.passed_over_disks import (
 )
 from tests.unit.triage.sketches import cluster, situation
 
-LATER = Host("old", 30, 30, 3, log_term=3)
-PURGED = Host("old", 60, 60, 3, log_term=3, first=40)
-FORCED = Host("forced", 15, 25, 3)
+LATER = HostWithDisk("old", 30, 30, 3, log_term=3)
+PURGED = HostWithDisk("old", 60, 60, 3, log_term=3, first=40)
+FORCED = HostWithDisk("forced", 15, 25, 3)
 
 
 @pytest.mark.slow
@@ -38,12 +38,18 @@ FORCED = Host("forced", 15, 25, 3)
         pytest.param(replace(FORCED, alarm=True), replace(LATER, database=0, first=10), ["m2", "m3"], id="used, alarm"),
         pytest.param(FORCED, replace(LATER, database=0, first=26), ["m2", "m3"], id="used, logs begin behind it"),
         pytest.param(replace(FORCED, log=0, revoke=25), replace(LATER, revoke=25), ["m1"], id="equal last deletion"),
-        pytest.param(Host("forced", 28, 30, 3, log_term=3, first=24), PURGED, ["m1"], id="log begins after the fork"),
+        pytest.param(
+            HostWithDisk("forced", 28, 30, 3, log_term=3, first=24), PURGED, ["m1"], id="log begins after the fork"
+        ),
         pytest.param(replace(FORCED, damaged=True), LATER, ["m1"], id="damaged"),
         pytest.param(replace(FORCED, log=0, damaged=True), LATER, ["m1"], id="damaged, without a log"),
-        pytest.param(Host("old", 30, 25, 3, log_term=3, damaged=True), LATER, [], id="damaged, with its whole log"),
-        pytest.param(Host("old", 0, 25, 3, alarm=True), LATER, [], id="only behind, alarm"),
-        pytest.param(Host("old", 0, 25, 3, revoke=25), replace(LATER, revoke=25), [], id="only behind, deletion"),
+        pytest.param(
+            HostWithDisk("old", 30, 25, 3, log_term=3, damaged=True), LATER, [], id="damaged, with its whole log"
+        ),
+        pytest.param(HostWithDisk("old", 0, 25, 3, alarm=True), LATER, [], id="only behind, alarm"),
+        pytest.param(
+            HostWithDisk("old", 0, 25, 3, revoke=25), replace(LATER, revoke=25), [], id="only behind, deletion"
+        ),
     ],
 )
 def test_triage_and_the_run_name_what_no_log_vouches_for(tmp_path, first, others, names):
@@ -53,25 +59,25 @@ def test_triage_and_the_run_name_what_no_log_vouches_for(tmp_path, first, others
 
 
 def test_the_newest_database_is_restored_although_older_ones_have_a_piece_of_log(tmp_path):
-    hosts = (Host("old", 0, 40, 3), Host("old", 15, 25, 3), Host("old", 15, 25, 3))
+    hosts = (HostWithDisk("old", 0, 40, 3), HostWithDisk("old", 15, 25, 3), HostWithDisk("old", 15, 25, 3))
     assert recover(tmp_path / "run", *hosts).revision == 38
     assert triage(tmp_path, *hosts).other_source.revision == 38
 
 
 def test_the_notes_name_the_database_that_has_outvoted_the_elected_one(tmp_path):
-    hosts = (Host("forced", 0, 40, 3), Host("old", 15, 25, 3), Host("old", 15, 25, 3))
+    hosts = (HostWithDisk("forced", 0, 40, 3), HostWithDisk("old", 15, 25, 3), HostWithDisk("old", 15, 25, 3))
     notes = notes_by_id(recover(tmp_path, *hosts))
     assert with_lost_writes(tmp_path, hosts) == {"m1"}
     assert (notes["no-log"], notes["passed-over"]) == ({"name": "m2", "revision": 23}, {"names": ["m1"]})
 
 
 def test_a_named_member_passes_a_database_over_too(tmp_path):
-    account = recover(tmp_path, Host("forced", 0, 40, 3), WHOLE, WHOLE, member="m2")
+    account = recover(tmp_path, HostWithDisk("forced", 0, 40, 3), WHOLE, WHOLE, member="m2")
     assert notes_by_id(account)["passed-over"] == {"names": ["m1"]}
 
 
 def test_triage_foresees_the_vote_against_a_database_of_an_earlier_term(tmp_path):
-    hosts = (Host("old", 25, 22, 4, log_term=4), WIPED, Host("forced", 15, 28, 3))
+    hosts = (HostWithDisk("old", 25, 22, 4, log_term=4), WIPED, HostWithDisk("forced", 15, 28, 3))
     with pytest.raises(Refused):
         recover(tmp_path / "run", *hosts)
     assert triage(tmp_path, *hosts).histories == (("m3",), ("m1",))
@@ -83,7 +89,7 @@ def test_triage_foresees_the_vote_against_a_database_of_an_earlier_term(tmp_path
     ids=["its log vouches for it", "it stands alone"],
 )
 def test_a_second_copy_does_not_hide_the_objects_of_a_history(tmp_path, log, own):
-    hosts = (Host("forced", 0, 40, 3, removed=(2, 3)), replace(REELECTED, log=log), REELECTED)
+    hosts = (HostWithDisk("forced", 0, 40, 3, removed=(2, 3)), replace(REELECTED, log=log), REELECTED)
     with disks_of(tmp_path, hosts) as disks:
         for disk in disks:
             disk.read_log()
@@ -92,14 +98,18 @@ def test_a_second_copy_does_not_hide_the_objects_of_a_history(tmp_path, log, own
 
 
 def test_a_rollback_names_no_member_with_the_same_database(tmp_path):
-    with disks_of(tmp_path, [Host("old", 8, 30, 3)] * 3) as disks:
+    with disks_of(tmp_path, [HostWithDisk("old", 8, 30, 3)] * 3) as disks:
         for disk in disks:
             disk.read_log()
         kept = SetAsideData(disks, wiped_hosts=())
         assert kept.find_passed_over_hosts(kept.choose_source()) == []
 
 
-RIVAL, BEHIND, RUINED = Host("forced", 0, 40, 3, removed=(2, 3)), Host("old", 22, 22), replace(WHOLE, damaged=True)
+RIVAL, BEHIND, RUINED = (
+    HostWithDisk("forced", 0, 40, 3, removed=(2, 3)),
+    HostWithDisk("old", 22, 22),
+    replace(WHOLE, damaged=True),
+)
 
 
 @pytest.mark.parametrize(("second", "losses"), [(RUINED, [LostWrites("after-revision", revision=20)]), (WHOLE, [])])
@@ -121,8 +131,10 @@ def test_the_plan_of_a_history_names_the_writes_that_only_a_log_beside_a_damaged
     [
         pytest.param(WHOLE, WHOLE, "freshest", id="one history"),
         pytest.param(WIPED, RUINED, "freshest", id="one history, damaged"),
-        pytest.param(Host("old", 0, 22, damaged=True), LOG, "freshest", id="a damaged database without a log"),
-        pytest.param(Host("old", 0, 10), replace(LOG, first=15), "freshest", id="an outdated database without a log"),
+        pytest.param(HostWithDisk("old", 0, 22, damaged=True), LOG, "freshest", id="a damaged database without a log"),
+        pytest.param(
+            HostWithDisk("old", 0, 10), replace(LOG, first=15), "freshest", id="an outdated database without a log"
+        ),
         pytest.param(RIVAL, WHOLE, "m2", id="a dispute"),
         pytest.param(RIVAL, LOG, "", id="a dispute, only a log"),
         pytest.param(RIVAL, RUINED, "", id="a dispute, damaged"),
@@ -137,20 +149,22 @@ def test_a_member_that_is_behind_leads_to_the_source_with_the_newer_writes(tmp_p
         assert "m2" not in with_lost_writes(tmp_path, hosts)
 
 
-@pytest.mark.parametrize("first", [Host("old", 15, 40), Host("old", 22, 25), Host("forced", 15, 40, 3)], ids=str)
+@pytest.mark.parametrize(
+    "first", [HostWithDisk("old", 15, 40), HostWithDisk("old", 22, 25), HostWithDisk("forced", 15, 40, 3)], ids=str
+)
 def test_a_database_that_is_past_the_longest_log_leads_to_no_other_source(tmp_path, first):
     assert notes_by_id(recover(tmp_path, first, WHOLE, WIPED, member="m1"))["behind"] == {"source": ""}
 
 
 def test_a_log_that_no_database_reaches_leads_to_no_other_source(tmp_path):
-    hosts = (Host("old", 22, 10), Host("old", 30, 0, first=20), WIPED)
+    hosts = (HostWithDisk("old", 22, 10), HostWithDisk("old", 30, 0, first=20), WIPED)
     assert notes_by_id(recover(tmp_path / "named", *hosts, member="m1"))["behind"] == {"source": ""}
     with pytest.raises(Refused):
         recover(tmp_path, *hosts)
 
 
 def test_a_database_of_a_later_term_is_behind_a_log_with_more_entries(tmp_path):
-    hosts = (Host("forced", 15, 23, 3), Host("old", 30, 30), Host("old", 30, 30))
+    hosts = (HostWithDisk("forced", 15, 23, 3), HostWithDisk("old", 30, 30), HostWithDisk("old", 30, 30))
     source = notes_by_id(recover(tmp_path / "named", *hosts, member="m1"))["behind"]["source"]
     assert source
     recover(tmp_path, *hosts, member=source.removeprefix("member://"))
@@ -158,7 +172,7 @@ def test_a_database_of_a_later_term_is_behind_a_log_with_more_entries(tmp_path):
 
 
 def test_an_equal_log_is_not_called_newer(tmp_path):
-    notes = notes_by_id(recover(tmp_path, LOG, Host("old", 25, 26), WIPED, member="m2"))
+    notes = notes_by_id(recover(tmp_path, LOG, HostWithDisk("old", 25, 26), WIPED, member="m2"))
     assert ("minority" in notes, "behind" in notes) == (True, False)
 
 

@@ -12,7 +12,7 @@ from runbook.etcd_files.wal.records import encode_message
 from tests.integration.damage.formats import Content
 from tests.integration.damage.judge import recover
 from tests.support.snapshot_file import revision
-from tests.support.wal import NODE, Files, proto, put
+from tests.support.wal import NODE, LogFiles, proto, put
 
 LEASE = 77
 WRITES = [(number, f"/k/{number}", f"value {number}") for number in range(2, 9)]
@@ -20,7 +20,7 @@ WRITES = [(number, f"/k/{number}", f"value {number}") for number in range(2, 9)]
 
 def disk(place: Path, first: int = 50, cut: int = 0, **damage) -> Path:
     """A lease and seven puts, compacted to revision 6. ``damage`` replaces parts of the database."""
-    log = Files().cut(first).snap(first - 1, 2 * (first > 1), [NODE])
+    log = LogFiles().cut(first).snap(first - 1, 2 * (first > 1), [NODE])
     requests = [proto((8, encode_message(600, LEASE))), *(put(key, value) for _, key, value in WRITES[:-1])]
     requests.append(proto((4, encode_message(b"/k/8", b"value 8", LEASE))))
     requests.insert(6, proto((7, encode_message(6))))

@@ -11,7 +11,7 @@ from tests.integration.damage.salvaging import salvaged
 from tests.integration.damage.writer import alive
 from tests.support.members import notes_by_id
 from tests.support.snapshot_file import revision
-from tests.support.wal import Files, proto
+from tests.support.wal import LogFiles, proto
 
 
 class History:
@@ -59,7 +59,7 @@ class History:
         return self
 
     def save(self):
-        log = Files().cut(self.first)
+        log = LogFiles().cut(self.first)
         for index, data in list(enumerate(self.requests, 1))[self.first - 1 :]:
             log.entry(index, 2, data)
         self.log = self.place / "member/wal" / log.name
