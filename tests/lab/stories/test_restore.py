@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from runbook.guidance.preconditions import NoWork
 from tests.lab.stories.cluster import list_ready_api_servers, read_from_api, read_from_etcd, read_member_ids, write_note
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
@@ -35,10 +36,10 @@ def test_a_dry_run_names_what_would_be_lost_and_changes_nothing(you: LabDriver) 
 @pytest.mark.every_series
 def test_a_restore_brings_the_snapshot_back_and_finish_cleans_up(you: LabDriver) -> None:
     write_note(you, "in the snapshot")
+    snapshot_revision = you.revision("m1")
     you.lab.snapshot(you.home / "snapshot.db")
     write_note(you, "after the snapshot")
     files_on_hosts = you.tree()
-    old_revision = you.revision("m1")
     you.write_plan()  # plan.yaml, which restores snapshot.db
 
     preview = you.runbook("preview", "plan.yaml")
@@ -48,8 +49,7 @@ def test_a_restore_brings_the_snapshot_back_and_finish_cleans_up(you: LabDriver)
     assert list_ready_api_servers(you) == ["m1", "m2", "m3"]
     assert read_from_etcd(you) == {"in the snapshot"}
     assert read_from_api(you) == {"in the snapshot"}
-    assert you.revision("m1") > old_revision, "clients must never see the revision fall"
-    assert you.revision("m1") > BUMP
+    assert you.revision("m1") >= snapshot_revision + BUMP, "the revision jumps, so that no client sees it fall"
     you.assert_one_cluster()
 
     status = you.document("status")
@@ -57,7 +57,7 @@ def test_a_restore_brings_the_snapshot_back_and_finish_cleans_up(you: LabDriver)
     assert status["outage_seconds"] > 0
     assert set(status["hosts"]) == {"m1", "m2", "m3"}
     assert any("finish" in command for command in status["next"])
-    you.runbook("resume", status["run"])  # There is nothing left to do, which is no error.
+    assert NoWork.COMPLETE in you.runbook("resume", status["run"]).stdout
 
     # The kubelet has deleted the logs of the old pods, but the run has kept a copy.
     logs = f"/var/lib/etcd-runbook/{status['run']}/logs"
