@@ -56,6 +56,7 @@ class LogToApply:
 
 def open_database(file: IO[bytes]) -> Database:
     """Open a database or a snapshot. Raises NotBolt."""
+    file.flush()  # the database reads from the descriptor, and a small one fits into Python's buffer
     size = os.fstat(file.fileno()).st_size
     return Database(file.fileno(), size - size % 512)
 
