@@ -90,7 +90,7 @@ def test_a_file_arrives_whole(
 
         monkeypatch.setattr(os, "splice", once)
     if trouble == "small pipe":
-        monkeypatch.setattr(ssh_channel, "PIPE_SIZE", 1 << 40)  # the kernel refuses as much
+        monkeypatch.setattr(ssh_channel, "_F_SETPIPE_SZ", 99999)  # the kernel refuses that command
     reader = "sleep 0.3; cat" if trouble == "slow reader" else "cat"
     with opened(f"frame start 0; {reader} >{tmp_path}/copy; frame end 0") as session, file.open("rb", 0) as source:
         session.next_frame(60)
