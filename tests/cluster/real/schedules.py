@@ -318,7 +318,7 @@ def machine(responder: RealDriver, s3: LabS3) -> Iterator[Machine]:
     found = Machine(responder)
     found.run("useradd", "--system", "--home-dir", "/var/lib/runbook", "--shell", "/usr/sbin/nologin", "runbook")
     found.run("install", "-d", "-o", "runbook", found.METRICS)
-    found.put("/usr/local/bin/runbook", shipped.program().read_bytes(), "755", "root")
+    found.put("/usr/local/bin/runbook", shipped.program("runbook").read_bytes(), "755", "root")
     found.put("/etc/runbook/test.env", "".join(f"{k}={v}\n" for k, v in s3.variables.items()).encode(), "600", "root")
     yield found
     for unit in found.units:

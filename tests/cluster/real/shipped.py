@@ -1,6 +1,7 @@
 """What users install: the one-file program of `make dist`, and the image that buildah makes of the Containerfile.
 
-No registry is asked. The base image is a Debian with Python, made by debootstrap from the machine's own mirror.
+No registry is asked. The base image is a Debian that debootstrap makes from the machine's own mirror, with the
+Python of the one-file program.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from runbook.lab.programs import cache_dir, locked
 from tests.cluster.real.cluster import said
 from tests.cluster.real.lab import TOP
 from tools import condaforge
+from tools.standalone import packages
 
 IMAGE = "localhost/runbook:test"
 SOURCES = ("Containerfile", "pyproject.toml", "requirements.txt", "runbook", "schemas", "tools/standalone")
@@ -68,17 +70,25 @@ def _of_this_tree() -> Path:
 
 
 def _base(tools: Path) -> Path:
-    archive, suite = _home() / "base.tar", platform.freedesktop_os_release()["VERSION_CODENAME"]
+    archive, suite = _home() / f"base-{packages.PYTHON}.tar", platform.freedesktop_os_release()["VERSION_CODENAME"]
     if not archive.exists():
         with said("debootstrap makes the base image"), tempfile.TemporaryDirectory(dir=_home()) as work:
             mirror = _run("apt-get", "indextargets", "--no-release-info", "--format=$(REPO_URI)", f"Release: {suite}")
-            root, options = f"{work}/root", ("--variant=minbase", "--include=python3-venv,ca-certificates")
+            root, options = f"{work}/root", ("--variant=minbase", "--include=ca-certificates")
             debootstrap = (f"DEBOOTSTRAP_DIR={tools}/usr/share/debootstrap", tools / "usr/sbin/debootstrap")
             _run("unshare", "--mount", "env", *debootstrap, *options, suite, root, mirror.split()[0])
+            _install_python(Path(root, "usr/local"), Path(work))
             needless = (f"--exclude=./{folder}/*" for folder in ("dev", "var/cache", "var/lib/apt", "usr/share/doc"))
             _run("tar", "-C", root, *needless, "-cf", f"{work}/base.tar", ".")
             Path(work, "base.tar").rename(archive)
     return archive
+
+
+def _install_python(prefix: Path, work: Path) -> None:
+    with condaforge.environment("Python", packages.X86_64.packages, work, otherwise="use x86-64") as installed:
+        shutil.copytree(installed, prefix / "python", symlinks=True)
+    for name in ("python3", packages.PYTHON):
+        (prefix / "bin" / name).symlink_to(f"../python/bin/{packages.PYTHON}")
 
 
 def _build(tools: Path, base: Path, pyz: Path, work: Path) -> Path:
