@@ -15,6 +15,8 @@ from pathlib import Path
 from runbook.base import one_file
 
 NAME = "runbook"
+PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
+"""For printed commands: a distribution's `python3` may be too old for runbook."""
 CARRIED_VARIABLES = ("RUNBOOK_STATE_DIR", "RUNBOOK_AGE_IDENTITY", "RUNBOOK_UNPACK_DIR", "RUNBOOK_LAB")
 """Settings that the next command needs too, and that sudo would drop."""
 FILE_PROGRAMS = ("cat", "chmod", "cp", "ls", "mkdir", "mv", "rm", "ssh", "ssh-keygen", "ssh-keyscan", "$EDITOR")
@@ -111,7 +113,7 @@ def _program_words() -> list[str]:
     if not os.path.isfile(program):
         return [NAME]
     if not os.access(program, os.X_OK):  # on a file system with noexec
-        return ["sh" if one_file.is_standalone() else "python3", program]
+        return ["sh" if one_file.is_standalone() else PYTHON, program]
     name = Path(program).name
     # After `sudo env PATH=… runbook`, a plain sudo would search only its secure_path.
     if shutil.which(name) == program and " PATH=" not in os.environ.get("SUDO_COMMAND", ""):

@@ -18,6 +18,7 @@ lazy from importlib import metadata
 
 from runbook.base import formats, one_file
 from runbook.base.errors import NextStep
+from runbook.base.invocation import PYTHON
 
 DISTRIBUTION = "etcd-runbook"
 COMMIT = re.compile(r"[0-9a-f]{40}")
@@ -135,7 +136,7 @@ def install_steps(build: Mapping[str, Any]) -> tuple[NextStep, ...]:
     if commit := installed.get("commit"):
         venv = _venv_path(commit)
         # Not pip's git+file://: from a shallow clone, git would start fetches without end.
-        install_command = f"git archive --prefix=runbook/ -o {venv}.tar.gz {commit} && python3 -m venv {venv}"
+        install_command = f"git archive --prefix=runbook/ -o {venv}.tar.gz {commit} && {PYTHON} -m venv {venv}"
         install_command += f" && {venv}/bin/pip install {venv}.tar.gz"
         note = f"in the top directory of a clone of this project: installs {venv}/bin/runbook"
         steps.append(NextStep(install_command, note))
@@ -149,7 +150,7 @@ def _command_to_use(release_file: str) -> str:
     if release_file in one_file.NAMES.values():
         return f"./{release_file}"
     if release_file.endswith(".pyz"):
-        return f"python3 ./{release_file}"
+        return f"sh ./{release_file}"  # its first lines look for a Python that it supports
     return f"pip install ./{release_file}"
 
 

@@ -156,7 +156,7 @@ def test_the_index_of_the_reference_lists_its_pages() -> None:
 
 def test_the_readme_begins_with_commands_that_can_be_pasted() -> None:
     introduction = read("README.md").partition("\n## ")[0]
-    assert list(lines(introduction)) == ["make demo", "make test", "pipx install ."]
+    assert list(lines(introduction)) == ["make demo", "make test", "pipx install --python python3.15 ."]
 
 
 def test_the_readme_previews_runs_and_resumes_a_valid_plan(tmp_path: Path) -> None:
