@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.integration.compat.releases import RESUMABLE
+from tests.integration.compat.releases import RESUMABLE, WITH_ACCEPTED_REVISION
 
 pytestmark = [pytest.mark.lab, pytest.mark.parametrize("release", RESUMABLE, ids=str)]
 
@@ -40,11 +40,19 @@ def adopted(responder):
     return second
 
 
+def discard_what_finish_keeps(release, responder):
+    """Without the accepted revision, nothing shows that the writes before the resume may go, so `finish` keeps them."""
+    if release not in WITH_ACCEPTED_REVISION and any("kept-by-finish" in entry for entry in responder.tree()):
+        (run,) = (responder.home / "state/runs").iterdir()
+        responder.runbook("finish", run.name, "--discard-kept", "--yes")
+
+
 @pytest.mark.parametrize("phase", PHASES)
 def test_a_killed_run_is_resumed(release, responder, phase):
     killed_run(release, responder, phase)
     responder.runbook("resume", "--output", "json")
     responder.restored()
+    discard_what_finish_keeps(release, responder)
 
 
 @pytest.mark.parametrize("phase", PHASES)
@@ -60,6 +68,7 @@ def test_a_killed_run_is_adopted_and_resumed(release, responder, phase):
     second = adopted(responder)
     second.runbook("resume")
     second.restored()
+    discard_what_finish_keeps(release, second)
 
 
 @pytest.mark.parametrize("laptop", ["kept", "lost"])
