@@ -44,6 +44,7 @@ pytestmark = pytest.mark.lab
 OTHER = "prod-20260401t000000z-ffff"
 
 
+@pytest.mark.gate("labs")
 def test_all_are_silent_on_a_healthy_lab(lab: Lab, plan: Plan) -> None:
     found = survey(lab, plan)
     assert unexpected_findings(found) == set()
@@ -173,6 +174,7 @@ ROUNDS = (
 
 
 @pytest.mark.parametrize("names", ROUNDS, ids=lambda names: " | ".join(names))
+@pytest.mark.gate("labs")
 def test_one_fault_a_host_is_told_by_its_check_alone(lab: Lab, plan: Plan, names: Sequence[str]) -> None:
     borne = dict(zip([node.name for node in plan.nodes], (FAULTS[name] for name in names), strict=True))
     try:
@@ -279,6 +281,7 @@ def test_a_node_name_that_differs_from_the_manifest_blocks(lab: Lab, plan: Plan)
     assert unexpected_findings(found) == {("EtcdManifest", "cp2", "blocks")}
 
 
+@pytest.mark.gate("labs")
 def test_a_living_member_that_is_not_in_the_plan(lab: Lab, plan: Plan) -> None:
     found = survey(lab, replace(plan, nodes=plan.nodes[:2]))
     # One fact, seen by etcd and by the API server.
@@ -425,6 +428,7 @@ def test_the_changes_since_the_snapshot_are_counted_as_the_loss(lab: Lab, plan: 
     assert deleted.saw.endswith("pv-old")
 
 
+@pytest.mark.gate("labs")
 def test_encrypted_values_need_their_keys_on_every_host(lab: Lab, plan: Plan, tmp_path: Path) -> None:
     path = encrypted_snapshot(lab, tmp_path / "enc.db")
     plan = replace(plan, snapshot=Snapshot(str(path), path))

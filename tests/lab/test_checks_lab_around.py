@@ -54,6 +54,7 @@ def saws(found: Sequence[Finding], check: str) -> str:
     return "\n".join(f.saw for f in found if f.check == check)
 
 
+@pytest.mark.gate("labs")
 def test_a_providers_host_is_named(lab: Lab, plan: Plan) -> None:
     lab.exec("m2", ["mkdir", "-p", "/etc/eks"], check=True)
     try:

@@ -10,7 +10,7 @@ from tests.lab.repairkit import on
 from tests.support.driver.lab import LabDriver
 from tests.support.stock_layouts import triage
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.gate("labs", group="other-clusters")]
 PKI = "/etc/kubernetes/pki/etcd"
 ERA = f"/opt/runbook-lab/bin/etcdctl --cacert {PKI}/ca.crt --cert {PKI}/server.crt --key {PKI}/server.key get era"
 KUBELET = "/opt/runbook-lab/bin/kubelet"

@@ -24,6 +24,7 @@ cluster = drill_cluster.cluster
 pytestmark = pytest.mark.lab
 
 
+@pytest.mark.gate("labs")
 def test_the_api_reads_all_and_calls_no_webhook(drills: Drills, cluster: Cluster) -> None:
     drills.put_taken(cluster.snapshot)
     kubectl = toolchain.ensure().programs["kubectl"]

@@ -19,7 +19,7 @@ from tests.support.drills import Drills
 from tests.support.network_watch import NetworkActivity, watch_network
 from tests.unit.drill.conftest import drills as drills
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.gate("labs", group="other-clusters")]
 
 
 def watch_drill(plan: Path) -> NetworkActivity:

@@ -15,7 +15,7 @@ from tests.lab.conftest import NAME
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(900), pytest.mark.gate("labs")]
 
 
 def commands(group, above=()):

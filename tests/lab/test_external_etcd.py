@@ -147,6 +147,7 @@ def test_a_run_that_would_leave_out_a_host_is_refused(responder: LabDriver) -> N
     assert_serves(responder, "later")
 
 
+@pytest.mark.gate("labs", group="other-clusters")
 def test_another_machine_takes_over_and_rolls_back(
     responder: LabDriver, tmp_path_factory: pytest.TempPathFactory
 ) -> None:

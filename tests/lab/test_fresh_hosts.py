@@ -59,6 +59,7 @@ def save_an_incomplete_bundle(responder: LabDriver) -> None:
 
 
 @pytest.mark.every_series
+@pytest.mark.gate("labs", group="other-clusters")
 def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: LabDriver) -> None:
     key = on(responder, "cat /etc/kubernetes/pki/ca.key")[0]
     assert init(responder, 3)["reference"] == "host-not-fresh"

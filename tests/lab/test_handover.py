@@ -14,7 +14,7 @@ from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
 from tests.support.journal_commands import begins
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.gate("labs")]
 PLAN = "prod/plan.yaml"
 MESSAGE = "Ask whether the volumes match."
 STEPS = [

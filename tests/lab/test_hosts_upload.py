@@ -46,6 +46,7 @@ def way(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     return str(request.param)
 
 
+@pytest.mark.gate("labs")
 def test_small_ones_to_all_hosts_as_any_user(bench: Bench, tmp_path: Path) -> None:
     file = tmp_path / "plan.yaml"
     file.write_bytes(SMALL)
@@ -108,10 +109,12 @@ def refused(bench: Bench, upload: Upload, seen: str) -> None:
     assert files_left(bench) == []
 
 
+@pytest.mark.gate("labs")
 def test_a_mismatch_leaves_nothing_and_says_where_the_fault_is(bench: Bench, large: Path, way: str) -> None:
     refused(bench, Upload(DEST, "0" * 64, source=str(large)), large_sha(large))
 
 
+@pytest.mark.gate("labs")
 def test_a_mismatch_of_a_small_one_too(bench: Bench) -> None:
     refused(bench, Upload(DEST, "0" * 64, content=SMALL), sha(SMALL))
 
@@ -243,6 +246,7 @@ def test_a_source_that_is_missing_or_changes(bench: Bench, tmp_path: Path, monke
     assert only_a_part(bench)
 
 
+@pytest.mark.gate("labs")
 def test_a_full_disk_is_named_and_leaves_nothing(bench: Bench) -> None:
     bench.sh(f"mkdir {RUN_DIR}/small; mount -t tmpfs -o size=4m tmpfs {RUN_DIR}/small")
     try:

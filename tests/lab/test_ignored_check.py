@@ -16,6 +16,7 @@ from tests.support.driver.lab import LabDriver
 pytestmark = pytest.mark.lab
 
 
+@pytest.mark.gate("labs")
 def test_it_lasts_through_a_kill_adopt_resume_and_a_rollback(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     revision = responder.take_snapshot()

@@ -17,7 +17,7 @@ from tests.support.journal_commands import begins
 from tests.support.lab_operator import Operator
 from tests.support.patience import eventually
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800), pytest.mark.gate("labs", most=1)]
 MANIFESTS = "/etc/kubernetes/manifests"
 NAMES = {
     "m1": ("etcd-external.yaml", "api.json", "kube-controller-manager.manifest", "scheduler"),

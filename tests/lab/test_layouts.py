@@ -16,7 +16,7 @@ from runbook.lab import Lab
 from tests.lab.conftest import NAME
 from tests.lab.faults.triage.damage import expire
 from tests.lab.kit import enlarged
-from tests.lab.moments import RESUMED, ROLLED_BACK, Moments
+from tests.lab.moments import RESUMED, ROLLED_BACK, SEEDED, Moments
 from tests.lab.repairkit import on, writing
 from tests.support.driver.witness import BUMP, NAMESPACE, takes_writes
 from tests.support.journal_commands import begins
@@ -51,6 +51,7 @@ def responder(layout: Lab, tmp_path: Path) -> Operator:
 
 
 @pytest.mark.parametrize("part", RESUMED)
+@pytest.mark.gate("kills", most=2, only={"part": SEEDED})
 def test_a_restore_and_its_rollback_are_resumed_after_each_command(responder: Operator, part: str) -> None:
     before, shown = responder.files(), responder.revision("m1")
     with writing(responder, "m1") as writes:
@@ -72,6 +73,7 @@ def test_a_restore_and_its_rollback_are_resumed_after_each_command(responder: Op
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("part", ROLLED_BACK)
+@pytest.mark.gate("kills", most=1, only={"part": SEEDED})
 def test_a_restore_is_rolled_back_after_each_command(responder: Operator, part: int | str) -> None:
     before, seen = responder.files(), Moments(part)
     while not seen.is_over:
@@ -88,6 +90,7 @@ def test_a_restore_is_rolled_back_after_each_command(responder: Operator, part: 
     seen.assert_swept(16)
 
 
+@pytest.mark.gate("labs", group="other-clusters", only={"layout": "etcd-unit"})
 def test_a_reboot_starts_nothing_and_another_machine_takes_over(responder: Operator) -> None:
     before, lab = responder.files(), responder.lab
     responder.init(responder.snapshot)

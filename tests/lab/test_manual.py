@@ -23,6 +23,7 @@ TEAM = FOLDER.parent / "plans/team"
 
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("name", [name for name in LABS if name != "team"])
+@pytest.mark.gate("labs", most=1)
 def test_a_page_works_as_printed(name):
     page, _, story = name.partition(":")
     with closing(Reader("/home/oncall")) as reader:
@@ -63,6 +64,7 @@ def read_steps(workflow: str) -> list[dict]:
 
 
 @pytest.mark.timeout(1800)
+@pytest.mark.gate("labs")
 def test_the_teams_recipe_works_as_printed():
     with closing(Reader("/home/oncall")) as reader, ExitStack() as servers:
         reader.log_in_beside_a_cluster(**LABS["team"])

@@ -22,6 +22,7 @@ def shell(lab: Lab, text: str, host: str = "m1") -> str:
     return lab.exec(host, ["sh", "-ec", text], check=True).stdout
 
 
+@pytest.mark.gate("labs", group="other-clusters")
 def test_restore_and_finish(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     responder = LabDriver(lab := fresh_lab(nodes=1), tmp_path)
     before, revision = shell(lab, f"cat {MANIFEST}"), responder.take_snapshot()

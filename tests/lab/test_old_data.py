@@ -11,7 +11,7 @@ from tests.support.driver.lab import LabDriver
 from tests.support.large_cluster import STOP, expire_certificates, run_on_host, triage
 from tests.support.patience import eventually
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(900), pytest.mark.gate("labs", most=1)]
 LATE = "/registry/configmaps/default/late"
 GO_BACK = "cd /var/lib; mkdir etcd-from-backup; mv etcd/member etcd-from-backup; mv stale etcd/member"
 

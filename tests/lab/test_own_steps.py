@@ -7,7 +7,7 @@ import pytest
 from tests.support.driver.lab import LabDriver
 from tests.support.patience import eventually
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.gate("labs")]
 ADMIN = "/etc/kubernetes/admin.conf"
 
 

@@ -34,7 +34,7 @@ from runbook.procedures.etcd.steps.verify import RestartKubelets, RestartWorkerK
 from tests.lab.proofkit import DATA, MANIFESTS, objection, on_all, said, sh, succeeded
 from tests.lab.walkkit import FORWARD, Walk, a_walk, all_object, index_of, key, keys_of, objected, put
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.gate("labs")]
 
 
 @pytest.fixture(scope="module")

@@ -197,6 +197,7 @@ def test_a_kubelet_that_refuses_to_stop_a_container(walk: Walk) -> None:
     eventually("m2's etcd is back", lambda: sh(walk.lab, "m2", "crictl ps -q --name '^etcd$'"))
 
 
+@pytest.mark.gate("labs")
 def test_data_never_moves_under_etcd(walk: Walk) -> None:
     """The manifest is gone, and the container outlived it, or the pod alone: the kubelet may start another."""
     step = walk.to(SwapData)

@@ -45,7 +45,7 @@ from tests.lab.proofkit import (
 )
 from tests.support.patience import eventually
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.gate("labs", most=12)]
 
 ALL = set(CLAUSES)
 EACH_HASH = r"(:2379 \D+\d+\D+\d+.*){3}"

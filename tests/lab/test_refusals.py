@@ -115,6 +115,7 @@ def test_all_hosts_are_reported_at_once(responder: LabDriver, good: bytes) -> No
     assert responder.status()["closed"]
 
 
+@pytest.mark.gate("labs")
 def test_another_run_holds_a_host(responder: LabDriver, good: bytes) -> None:
     responder.snapshot.write_bytes(good)
     lock = '{"run": "other-20260101t000000z-beef", "holder": "ada@bastion", "since": "2026-01-01T00:00:00Z"}'
@@ -157,6 +158,7 @@ def test_a_bump_found_too_small_in_the_outage_halts(responder: LabDriver) -> Non
     responder.runbook("finish", "--yes")
 
 
+@pytest.mark.gate("labs")
 def test_nobody_to_confirm(responder: LabDriver, good: bytes) -> None:
     responder.snapshot.write_bytes(good)
     done = responder.runbook("run", responder.plan, code=2)
@@ -164,6 +166,7 @@ def test_nobody_to_confirm(responder: LabDriver, good: bytes) -> None:
     assert not responder.lines()
 
 
+@pytest.mark.gate("labs")
 def test_a_terminal_is_asked(responder: LabDriver, good: bytes) -> None:
     responder.snapshot.write_bytes(good)
     leader, follower = pty.openpty()

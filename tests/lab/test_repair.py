@@ -33,6 +33,7 @@ def at(step: str, to: str = "ACTING"):
 
 
 @pytest.mark.every_series
+@pytest.mark.gate("labs")
 def test_a_member_is_replaced_while_the_cluster_takes_writes(responder: LabDriver) -> None:
     before, file = members(responder), plan(responder, {"replace": "m2"})
     on(responder, "m2", "mv /usr/local/bin/etcdctl /root")  # as on a stock host, only etcd's container has one

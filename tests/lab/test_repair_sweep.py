@@ -99,6 +99,7 @@ def assert_clean(responder: LabDriver) -> None:
 
 @pytest.mark.parametrize("part", RESUMED)
 @pytest.mark.parametrize("name", CASES)
+@pytest.mark.gate("kills", most=1, only={"part": SEEDED})
 def test_resumed_after_each_command(responder: LabDriver, name: str, part: str) -> None:
     case, seen = CASES[name], Moments(part)
     with writing(responder, "m1") as writes:
@@ -123,6 +124,7 @@ def test_resumed_after_each_command(responder: LabDriver, name: str, part: str) 
 @pytest.mark.sweep
 @pytest.mark.parametrize("part", ROLLED_BACK)
 @pytest.mark.parametrize("name", CASES)
+@pytest.mark.gate("kills", most=3, only={"part": SEEDED})
 def test_rolled_back_after_each_command(responder: LabDriver, name: str, part: int | str) -> None:
     """Without ``--give-up``, members and files are as before. With it, the next repair makes the cluster whole."""
     case, seen, whole = CASES[name], Moments(part), True

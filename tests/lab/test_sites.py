@@ -11,7 +11,7 @@ from tests.lab.console import sh
 from tests.support.driver.lab import LabDriver
 from tests.support.journal_commands import begins
 
-pytestmark = [pytest.mark.lab, pytest.mark.long]
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.gate("labs", group="other-clusters")]
 PAUSE, RESUME = (ClusterApiCluster("eu", "prod").pause_command(paused=paused) for paused in (True, False))
 
 

@@ -42,6 +42,7 @@ def leader(responder: LabDriver) -> str:
     raise AssertionError("no leader")
 
 
+@pytest.mark.gate("labs")
 def test_it_is_taken_proven_sealed_and_told_of(responder: LabDriver) -> None:
     told = responder.saved()
     assert responder.stored() == [told["name"], told["name"] + ".json"]
@@ -170,6 +171,7 @@ def _expire_by_library(lab: Lab, host: str, path: str) -> None:
     lab.exec(host, ["sh", "-c", 'printf %s "$1" > "$2"', "sh", pem, path], check=True)
 
 
+@pytest.mark.gate("labs")
 def test_a_restore_that_is_under_way_is_not_saved(responder: LabDriver) -> None:
     lock = '{"run": "prod-20260101t000000z-abcd", "holder": "ops@desk", "since": "2026-01-01T00:00:00Z"}'
     text = f"printf '%s\\n' '{lock}' > /var/lib/etcd-runbook.lock"

@@ -59,6 +59,7 @@ def stored(pod: Pod) -> list[str]:
     return pod.lab.exec(pod.host, ["ls", "-A", STORE], check=True).stdout.split()
 
 
+@pytest.mark.gate("labs")
 def test_by_hand_from_etcd_to_the_store(pod: Pod, identity: Any, tmp_path: Path) -> None:
     responder = LabDriver(pod.lab, tmp_path)
     responder.put("era", "kept")

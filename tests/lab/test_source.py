@@ -23,7 +23,7 @@ from tests.lab.conftest import NAME
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, plan_of, said, sh, succeeded
 from tests.support.patience import eventually
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.gate("labs")]
 RUN = "source-20260409t140000z-00aa"
 
 

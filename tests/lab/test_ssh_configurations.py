@@ -13,7 +13,7 @@ from tests.lab import ssh_kit
 from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, Laptop, ask
 from tests.support.ssh_policies import POLICY, RED_HAT
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.gate("labs")]
 server, laptop = ssh_kit.server, ssh_kit.laptop
 
 

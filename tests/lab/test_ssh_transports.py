@@ -32,7 +32,7 @@ from tests.lab.hosts_kit import ListRecorder
 from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, SECRET, Laptop, ask
 from tests.support.patience import eventually, scale_seconds
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.gate("labs", most=15)]
 server, laptop = ssh_kit.server, ssh_kit.laptop
 long = pytest.mark.long
 JUMP = " ProxyJump bastion\n" + BASTION

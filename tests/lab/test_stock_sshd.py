@@ -14,7 +14,7 @@ from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
 from tests.support.patience import eventually
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.gate("labs")]
 PASSWORD = "only-for-this-test"
 STOCK = """\
 HostKey /etc/ssh/ssh_host_ed25519_key

@@ -11,7 +11,7 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.conftest import NAME
-from tests.lab.moments import RESUMED, ROLLED_BACK, Moments
+from tests.lab.moments import RESUMED, ROLLED_BACK, SEEDED, Moments
 from tests.lab.real_api import kubectl
 from tests.lab.repairkit import on, plan
 from tests.support.driver.lab import LabDriver
@@ -41,6 +41,7 @@ def undelete(responder: LabDriver, *words: str | Path, code: int = 0) -> str:
     return responder.runbook("undelete", *words, *responder.logins(hosts="m2"), "--yes", code=code).stderr
 
 
+@pytest.mark.gate("labs")
 def test_one_command_with_one_host_and_no_backup(responder: LabDriver) -> None:
     delete(responder)
     responder.put("later", "stays")
@@ -134,6 +135,7 @@ def test_a_second_attempt_has_all_objects_after_half_of_them_were_rolled_back(re
 
 @pytest.mark.long
 @pytest.mark.parametrize("part", RESUMED)
+@pytest.mark.gate("kills", most=1, only={"part": SEEDED})
 def test_resumed_after_each_command(responder: LabDriver, part: str) -> None:
     delete(responder)
     file, seen = plan(responder, {"undelete": "namespace/shop"}), Moments(part)
@@ -151,6 +153,7 @@ def test_resumed_after_each_command(responder: LabDriver, part: str) -> None:
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("part", ROLLED_BACK)
+@pytest.mark.gate("kills", most=1, only={"part": SEEDED})
 def test_rolled_back_after_each_command(responder: LabDriver, part: int | str) -> None:
     responder.stops_between_commands, seen = True, Moments(part)
     while not seen.is_over:

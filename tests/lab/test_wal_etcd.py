@@ -74,6 +74,7 @@ def test_a_log_with_many_files_and_purged_ones_is_replayed(member: SocketMember)
     assert member.figures(source).revision == said["revision"]
 
 
+@pytest.mark.gate("labs", most=1)
 def test_every_acknowledged_write_is_in_the_snapshot_and_the_revision_is_exact(member: SocketMember) -> None:
     member.start()
     member.write(60)

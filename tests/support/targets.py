@@ -2,7 +2,7 @@
 
 Every test has exactly one. A fast test belongs to `make test`, a slow one to `make test-more`. A lab is expensive, so a
 test on a lab is a long one unless it has the marker ``in_ci``. So is a test with a marker in ``LONG_MARKERS``.
-`make release-gate` chooses among the long tests (``tools/long/parts.py``), and `make soak` draws from the rest.
+`make release-gate` chooses among the long tests that have the marker ``gate``, and `make soak` draws from the rest.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Generator
+from collections.abc import Generator, Mapping
 from pathlib import Path
 
 import pytest
@@ -45,7 +45,7 @@ def target_of(item: pytest.Item) -> str:
 
 def _never_in_ci(item: pytest.Item) -> bool:
     marks = {mark.name for mark in item.iter_markers()}
-    series = item.callspec.params.values() if hasattr(item, "callspec") else ()
+    series = _parameters_of(item).values()
     # CI builds no etcd: it has Debian's.
     needs_a_build = marks & {"slow", "lab"} and any(one in ("3.6", "3.7") for one in series)
     return bool(needs_a_build or marks & LONG_MARKERS)
@@ -54,17 +54,24 @@ def _never_in_ci(item: pytest.Item) -> bool:
 def runs_on_every_series(item: pytest.Item) -> bool:
     """Whether `make soak` repeats this case with each newer series of etcd."""
     marker = item.get_closest_marker("every_series")
-    return marker is not None and all(item.callspec.params[name] == value for name, value in marker.kwargs.items())
+    return marker is not None and has_parameters(item, marker.kwargs)
+
+
+def has_parameters(item: pytest.Item, parameters: Mapping[str, object]) -> bool:
+    return parameters.items() <= _parameters_of(item).items()
+
+
+def _parameters_of(item: pytest.Item) -> Mapping[str, object]:
+    return item.callspec.params if hasattr(item, "callspec") else {}
 
 
 def _mentions(file: Path, marker: str) -> bool:
     return bool(re.search(rf"\bmark\.{marker}\b", file.read_text(encoding="utf-8")))
 
 
-def files_with(marker: str) -> list[str]:
-    """Return the test files that use a marker, below ``tests`` and without ``.py``. It imports none of them."""
-    files = [file for file in _HOME.rglob("test_*.py") if _mentions(file, marker)]
-    return sorted(file.relative_to(_HOME).with_suffix("").as_posix() for file in files)
+def files_with(*markers: str) -> list[str]:
+    """Return the files below ``tests`` that use one of these markers. It imports none of them."""
+    return sorted(str(file) for file in _HOME.rglob("*.py") if any(_mentions(file, marker) for marker in markers))
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

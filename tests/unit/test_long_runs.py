@@ -1,6 +1,7 @@
 """The gate and the soak repeat with a seed, and count only what has passed."""
 
 import json
+from dataclasses import asdict
 from types import SimpleNamespace
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from tests.lab.moments import SEEDED, Moments
 from tools.long import gate, parts, soak
 from tools.long.cases import NEWEST, ROOT, Case, cases_of, collect
+from tools.long.draws import Draw
 from tools.long.sitting import Sitting
 
 SUITE = """
@@ -24,33 +26,94 @@ def test_after_a_failure(): assert not spoilt
 def test_lazy(): pytest.skip("needs a program")
 def test_dies(): os._exit(0)
 """
+MARKED_SUITE = """
+import pytest
+pytestmark = pytest.mark.long
+@pytest.mark.gate("labs", only={{"colour": "{colour}"}})
+@pytest.mark.parametrize("colour", ["red", "green"])
+def test_colours(colour): pass
+@pytest.mark.gate("labs")
+class TestClass:
+    def test_method(self): pass
+@pytest.mark.costly
+def test_costly(): pass
+def test_unmarked(): pass
+"""
+
+
+@pytest.fixture
+def suite_file(tmp_path, monkeypatch):
+    """The test file of a project that has only the gate's plugin."""
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p tools.long.plugin\n")
+    return tmp_path / "test_it.py"
+
+
+def build_cases(draw, count):
+    return [Case(f"{draw.file}::test_{number}", draws=(draw,)) for number in range(count)]
 
 
 def test_other_releases_of_etcd_and_kubernetes_are_cases_of_their_own():
-    story = {"id": "tests/lab/test_a.py::test_b", "target": "test", "marks": ["lab"]}
-    scenario = {"id": "tests/cluster/real/repairs.py::test_expired", "target": "real", "marks": ["real"]}
+    story = {"id": "tests/lab/test_a.py::test_b", "target": "test", "marks": ["lab"], "draws": []}
+    scenario = {"id": "tests/cluster/real/repairs.py::test_expired", "target": "real", "marks": ["real"], "draws": []}
     assert [case.etcd for case in cases_of({**story, "every_series": True})] == ["3.6", "3.7"]
     assert [case.kubernetes for case in cases_of({**scenario, "every_series": False})] == [NEWEST, "1.31.4"]
 
 
-def test_a_draw_finds_the_tests_of_a_class_and_refuses_a_name_that_is_gone(monkeypatch):
-    cases = [Case("tests/a/test_b.py::TestIt::test_c[1-2]"), Case("tests/a/test_b.py::test_c[2-1]")]
-    monkeypatch.setitem(parts.DRAWS, "labs", (parts.Draw("a/test_b", ("c[1",)),))
-    assert parts.chosen("labs", cases, 1) == cases[:1]
-    with pytest.raises(LookupError):
-        parts.chosen("labs", cases[1:], 1)
+def test_the_gate_runs_a_scenario_only_on_the_newest_kubernetes():
+    file = "tests/cluster/real/repairs.py"
+    scenario = {"id": f"{file}::test_expired", "target": "real", "draws": [asdict(Draw(file, "real"))]}
+    cases = list(cases_of({**scenario, "every_series": False}))
+    assert [case.kubernetes for case in parts.chosen("real", cases, 1)] == [NEWEST]
 
 
-def test_a_draw_by_marker_leaves_out_the_other_tests_of_its_file(monkeypatch):
-    cases = [Case("tests/a/test_b.py::test_c", marks=("costly",)), Case("tests/a/test_b.py::test_d", marks=("sweep",))]
-    monkeypatch.setitem(parts.DRAWS, "samples", (parts.Draw("a/test_b", marker="costly"),))
-    assert parts.chosen("samples", cases, 1) == cases[:1]
+def test_the_seed_draws_a_limited_number_of_the_tests_with_equal_markers():
+    cases = build_cases(Draw("a.py", "labs", most=2), 20)
+    assert len(parts.chosen("labs", cases, 1)) == 2
+    assert parts.chosen("labs", cases, 1) == parts.chosen("labs", cases, 1)
+    assert parts.chosen("labs", cases, 1) != parts.chosen("labs", cases, 2)
+
+
+def test_the_seed_takes_whole_draws_from_a_group():
+    first = build_cases(Draw("a.py", "real", group="rebuilds"), 2)
+    second = build_cases(Draw("b.py", "real", group="rebuilds"), 3)
+    outcomes = {tuple(parts.chosen("real", first + second, seed)) for seed in range(20)}
+    assert outcomes == {tuple(first), tuple(second)}
+
+
+@pytest.mark.parametrize(
+    "draw",
+    [
+        pytest.param(Draw("a.py", "misspelt"), id="part"),
+        pytest.param(Draw("a.py", "labs", group="misspelt"), id="group"),
+    ],
+)
+def test_a_marker_with_an_unknown_name_is_refused(draw):
+    with pytest.raises(LookupError, match="misspelt"):
+        parts.chosen("real", build_cases(draw, 1), 1)
+
+
+@pytest.mark.slow
+def test_the_markers_decide_which_tests_a_part_has(suite_file):
+    suite_file.write_text(MARKED_SUITE.format(colour="green"))
+    cases = collect([str(suite_file)])
+    assert [case.name for case in parts.chosen("labs", cases, 1)] == ["colours[green]", "TestClass::test_method"]
+    assert [case.name for case in parts.chosen("samples", cases, 1)] == ["costly"]
+
+
+@pytest.mark.slow
+def test_a_marker_whose_parameters_no_case_has_is_refused(suite_file):
+    suite_file.write_text(MARKED_SUITE.format(colour="blue"))
+    with pytest.raises(SystemExit, match="blue"):
+        collect([str(suite_file)])
 
 
 def test_the_soak_draws_each_test_once_and_gives_each_file_a_turn():
     cases = [Case(f"{size}.py::test_{n}", at_once=size % 3 + 1) for size in (60, 9, 2, 1) for n in range(size)]
     pieces = soak.drawn(cases, 1)
-    assert pieces == soak.drawn(cases, 1) != soak.drawn(cases, 2)
+    assert pieces == soak.drawn(cases, 1)
+    assert pieces != soak.drawn(cases, 2)
     assert sorted(case.test for piece in pieces for case in piece) == sorted(case.test for case in cases)
     assert len({piece[0].file for piece in pieces[:4]}) == 4
 
@@ -69,12 +132,17 @@ def test_a_repeat_has_the_last_failures_of_its_seed_and_forgets_none(tmp_path):
     file, cases = tmp_path / "results", [Case("one"), Case("two", etcd="3.7")]
     runs = [(7, ["one", "two@etcd-3.7"]), (7, ["two@etcd-3.7"]), (8, []), (9, ["one", "renamed"])]
     file.write_text("\n".join(json.dumps({"part": "labs", "seed": seed, "failed": failed}) for seed, failed in runs))
-    assert [gate.still_open(file, "labs", seed, cases) for seed in (7, 8, 10)] == [cases[1:], None, cases]
+    assert gate.still_open(file, "labs", 7, cases) == cases[1:]
+    assert gate.still_open(file, "labs", 8, cases) is None
+    assert gate.still_open(file, "labs", 10, cases) == cases
     with pytest.raises(LookupError):
         gate.still_open(file, "labs", 9, cases)
 
 
-@pytest.mark.parametrize(("skips_the_last", "kills"), [(False, 3), (True, 1)])
+@pytest.mark.parametrize(
+    ("skips_the_last", "kills"),
+    [pytest.param(False, 3, id="all-steps-run"), pytest.param(True, 1, id="the-last-step-is-skipped")],
+)
 def test_each_drawn_kill_hits_a_command_that_the_run_executes(skips_the_last, kills, tmp_path):
     for number in range(50):  # the steps' IDs decide the draw, as the seed does
         sizes = {f"First-{number}": 3, "Last-1": 6}
@@ -98,25 +166,19 @@ def test_a_marker_repeats_only_its_parameter_on_other_series():
 
 @pytest.mark.slow
 def test_each_part_of_the_gate_has_its_tests():
-    cases = collect(parts.files(parts.NAMES))
-    for name in parts.DRAWS:
-        assert parts.chosen(name, cases, 1) == parts.chosen(name, cases, 1) != []
-        with pytest.raises(LookupError):
-            parts.chosen(name, [], 1)
+    cases = collect(parts.files())
+    for name in parts.DRAWN:
+        assert parts.chosen(name, cases, 1)
     assert {(case.etcd, case.ssh) for case in parts.chosen("kills", cases, 1)} == set(parts.MIXES)
-    assert {case.kubernetes for case in parts.chosen("real", cases, 1)} == {NEWEST}
-    drawn_files = set()
-    for seed in range(30):
-        drawn_files |= {case.file for case in parts.chosen("real", cases, seed)}
-    assert sorted(drawn_files) == parts.files(["real"])
+    assert parts.chosen("real", cases, 1)[0].name == "survivor"  # It wants a cluster that was never restored.
+    marked_files = {case.file for case in cases if case.draws}
+    drawn_files = {case.file for name in parts.DRAWN for seed in range(30) for case in parts.chosen(name, cases, seed)}
+    assert drawn_files == marked_files
 
 
 @pytest.mark.slow
-def test_a_part_fails_with_each_test_that_has_not_passed(tmp_path, monkeypatch):
-    monkeypatch.setenv("PYTHONPATH", str(ROOT))
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p tools.long.plugin\n")
-    (tmp_path / "test_it.py").write_text(SUITE)
+def test_a_part_fails_with_each_test_that_has_not_passed(suite_file, tmp_path):
+    suite_file.write_text(SUITE)
     names = ("first", "after_a_failure", "untidy", "lazy", "dies", "missing")
     cases = [Case(f"test_it.py::test_{name}", etcd="3.7") for name in names]
     assert gate.run_part("labs", cases, Sitting(tmp_path, tmp_path, 42)) == [str(case) for case in cases[2:]]

@@ -15,6 +15,7 @@ from pathlib import Path
 from tests.cluster.real.__main__ import SCENARIOS
 from tests.cluster.real.building import NEWEST
 from tests.support import targets
+from tools.long.draws import Draw
 from tools.long.plugin import LISTING
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -39,7 +40,8 @@ class Case:
     etcd: str = ""
     kubernetes: str = ""
     ssh: str = ""
-    marks: tuple[str, ...] = field(default=(), compare=False)
+    draws: tuple[Draw, ...] = field(default=(), compare=False)
+    """Where the release gate may draw it."""
 
     @property
     def file(self) -> str:
@@ -76,13 +78,15 @@ def by_file(cases: Sequence[Case]) -> list[list[Case]]:
 
 def cases_of(test: dict) -> Iterator[Case]:
     name = test["id"]
+    draws = tuple(Draw(**draw) for draw in test["draws"])
     if test["target"] == targets.REAL:
         older = [
             version for version, names in OLDER_KUBERNETES.items() if Case(name).name.partition("[")[0] in names.split()
         ]
-        yield from (Case(name, kubernetes=version) for version in (NEWEST, *older))
+        yield Case(name, kubernetes=NEWEST, draws=draws)
+        yield from (Case(name, kubernetes=version) for version in older)
     if test["target"] == targets.LONG:
-        yield Case(name, _at_once(test["marks"]), marks=tuple(test["marks"]))
+        yield Case(name, _at_once(test["marks"]), draws=draws)
     if test["every_series"]:
         yield from (Case(name, LABS_AT_ONCE, etcd=series) for series in OTHER_SERIES)
 

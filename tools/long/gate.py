@@ -78,7 +78,7 @@ def main() -> int:
     if unknown := [name for name in asked.parts if name not in parts.NAMES]:
         parser.error(f"there is no part {', '.join(unknown)}; the parts are {', '.join(parts.NAMES)}")
 
-    cases = collect(parts.files(asked.parts))
+    cases = collect(parts.files())
     chosen = {name: parts.chosen(name, cases, asked.seed) for name in asked.parts}
     if asked.failed:
         try:

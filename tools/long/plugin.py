@@ -5,12 +5,13 @@ from __future__ import annotations
 import json
 import os
 import time
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 import pytest
 
 from tests.support import targets
+from tools.long.draws import draws_of, find_empty_draws
 
 JOB, LISTING = "RUNBOOK_LONG_JOB", "RUNBOOK_LONG_LISTING"
 
@@ -74,13 +75,18 @@ class Listing:
     file: Path
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
+        if empty := find_empty_draws(session.items):
+            raise pytest.UsageError(f"a marker `gate` names parameters that no case has: {empty}")
+        # In this order, the real cluster need not boot again for a scenario that wants it as kubeadm made it.
+        items = sorted(session.items, key=lambda item: not item.get_closest_marker("never_restored"))
         found = [
             {
                 "id": item.nodeid,
                 "target": targets.target_of(item),
                 "marks": [mark.name for mark in item.iter_markers()],
                 "every_series": targets.runs_on_every_series(item),
+                "draws": [asdict(draw) for draw in draws_of(item)],
             }
-            for item in session.items
+            for item in items
         ]
         self.file.write_text(json.dumps(found))

@@ -52,7 +52,7 @@ def main() -> int:
     if asked.only:
         cases = [case for case in cases if any(word in str(case) for word in asked.only)]
     else:
-        in_the_gate = {case for part in parts.DRAWS for case in parts.chosen(part, cases, asked.seed)}
+        in_the_gate = {case for part in parts.DRAWN for case in parts.chosen(part, cases, asked.seed)}
         cases = [case for case in cases if case not in in_the_gate]
     sitting = Sitting(ROOT, ROOT / ".cache/soak", asked.seed, time.time() + 60 * asked.minutes, asked.jobs)
     sitting.run(drawn(cases, asked.seed))

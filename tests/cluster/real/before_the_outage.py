@@ -20,6 +20,7 @@ START_RUNTIME_THEN_KUBELET = (
 )
 
 
+@pytest.mark.gate("real")
 def test_a_busy_cluster_is_asked_once(responder: RealDriver) -> None:
     """The result lists each acknowledged write that the API server has lost."""
     responder.take_snapshot()
@@ -36,6 +37,7 @@ def test_a_busy_cluster_is_asked_once(responder: RealDriver) -> None:
     responder.runbook("finish", "--yes")
 
 
+@pytest.mark.gate("real")
 def test_the_image_judges_etcds_flags(responder: RealDriver) -> None:
     """The kubelet is stopped, so no log has the error. A run that halts on it goes on after a correction."""
     (node,) = responder.lab.nodes
@@ -66,6 +68,7 @@ def test_the_image_judges_etcds_flags(responder: RealDriver) -> None:
     responder.runbook("finish", "--yes")
 
 
+@pytest.mark.gate("real")
 def test_a_dead_runtime_is_an_answer(responder: RealDriver) -> None:
     """The only control plane has no container runtime. No guard refuses, and the restore works once it is started."""
     (node,) = responder.lab.nodes

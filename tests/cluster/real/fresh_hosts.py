@@ -58,6 +58,7 @@ def whose(lab: Lab, host: Host, token: str) -> str:
     return json.loads(said)["status"].get("user", {}).get("username", "")
 
 
+@pytest.mark.gate("real", group="rebuilds")
 def test_fresh_hosts(responder: RealDriver, s3: LabS3, monkeypatch: pytest.MonkeyPatch) -> None:  # noqa: F811
     """First with the old endpoint, then a rollback. Then with another endpoint, killed and resumed."""
     old, whole = responder.lab, Lab(responder.lab.name)

@@ -119,6 +119,7 @@ def accident(responder: RealDriver) -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("accident")
+@pytest.mark.gate("real")
 def test_gitops_is_held(responder: RealDriver) -> None:
     """The run reaches the example's own pause, and is adopted on another machine, resumed, and rolled back."""
     assert reference(responder, "run", responder.plan, "--yes") == "paused"

@@ -72,6 +72,7 @@ def free_address() -> str:
     return f"10.96.0.{20 + secrets.randbelow(230)}"
 
 
+@pytest.mark.gate("real")
 def test_round_trip(responder: RealDriver) -> None:
     """A client writes all the time. A restore is killed in its outage and resumed, and later it is rolled back."""
     before = responder.left()
@@ -133,6 +134,7 @@ def test_wiped_rollback(responder: RealDriver, second: str) -> None:
 
 
 @pytest.mark.never_restored
+@pytest.mark.gate("real")
 def test_survivor(responder: RealDriver) -> None:
     """Two members are wiped, and the first serves an empty cluster. Triage's plan restores the third's data."""
     with Writer(responder.lab, responder.lab.nodes[2]) as writer:

@@ -118,6 +118,7 @@ def test_phantom_voter(responder: RealDriver) -> None:
     assert_whole(responder, writer)
 
 
+@pytest.mark.gate("real", group="rebuilds")
 def test_expired(responder: RealDriver) -> None:
     """The certificates of all three hosts have expired, and their control planes have restarted since."""
     lab = responder.lab

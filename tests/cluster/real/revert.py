@@ -45,6 +45,7 @@ def wait_for_rollouts(team: SyncedTeam) -> None:
     eventually("the Deployments have rolled out", find_unfinished, 300)
 
 
+@pytest.mark.gate("real", group="incidents")
 def test_revert(responder: RealDriver) -> None:
     lab, api = responder.lab, responder.api
     write_followed_backup(responder)

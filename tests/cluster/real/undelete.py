@@ -23,6 +23,7 @@ def not_running(ledger: Ledger) -> str:
     return "" if ready == ["db", "web", "web"] else f"ready are {ready}"
 
 
+@pytest.mark.gate("real", group="incidents")
 def test_a_namespace_is_undeleted(responder: RealDriver) -> None:
     lab, api = responder.lab, responder.api
     encryption.use_keys(lab, *encryption.keys(lab))

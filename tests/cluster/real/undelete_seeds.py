@@ -114,6 +114,7 @@ def deletion(tenant: Tenant) -> list[str]:
 
 
 @pytest.mark.parametrize("seed", range(20))
+@pytest.mark.gate("real", group="incidents", most=1)
 def test_seeded_undelete(responder: RealDriver, api: QuickApi, seed: int) -> None:
     tenant = Tenant(api, unique(f"seed{seed}"), seeds.random_for(f"undelete {seed}"), seed)
     print(f"{tenant.name} has {[one.name for one in tenant.workloads]}")

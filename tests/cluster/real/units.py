@@ -78,6 +78,7 @@ def test_unit_syntax(responder: RealDriver) -> None:
         )
 
 
+@pytest.mark.gate("real", group="rebuilds")
 def test_kubespray(responder: RealDriver) -> None:
     """A restore is killed. A colleague starts etcd, and a host reboots. It is resumed, then rolled back."""
     lab, before = responder.lab, left(responder)

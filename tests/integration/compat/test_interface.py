@@ -13,7 +13,7 @@ from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import ANNOUNCED_OPTION_BREAKS, ANNOUNCED_OUTPUT_BREAKS, LAST, run
 from tests.lab.conftest import NAME
 
-pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(2400), pytest.mark.gate("compat")]
 
 
 @pytest.fixture(scope="module")

@@ -7,7 +7,11 @@ from tests.integration.compat.releases import WITH_REPAIRS
 from tests.lab.repairkit import LEFT, finish, members, plan, writing
 from tests.support.killed_release import FILES, assert_whole, certificate, kill_after
 
-pytestmark = [pytest.mark.lab, pytest.mark.parametrize("release", WITH_REPAIRS, ids=str)]
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.parametrize("release", WITH_REPAIRS, ids=str),
+    pytest.mark.gate("compat", most=1),
+]
 RENEWED = ("m1", "m2")
 
 

@@ -10,7 +10,11 @@ from tests.support.driver.witness import takes_writes
 from tests.support.killed_release import FILES, assert_whole, certificate, kill_after
 from tests.support.lab_shop import assert_back, compact, get
 
-pytestmark = [pytest.mark.lab, pytest.mark.parametrize("release", WITH_FACTS, ids=str)]
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.parametrize("release", WITH_FACTS, ids=str),
+    pytest.mark.gate("compat", most=1),
+]
 HALF_WAY = {
     "undelete": "CreateBase-1",
     "reissue": "ReissueCertificates-1",

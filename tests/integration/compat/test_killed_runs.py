@@ -4,7 +4,11 @@ import pytest
 
 from tests.integration.compat.releases import RESUMABLE, WITH_ACCEPTED_REVISION
 
-pytestmark = [pytest.mark.lab, pytest.mark.parametrize("release", RESUMABLE, ids=str)]
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.parametrize("release", RESUMABLE, ids=str),
+    pytest.mark.gate("compat", most=2),
+]
 
 PHASES = {
     "checking": {"event": "finding"},

@@ -7,7 +7,11 @@ import pytest
 from tests.integration.compat.own_steps import HOST_TRACE, LOCAL_TRACE, with_pause_at
 from tests.integration.compat.releases import WITH_OWN_STEPS
 
-pytestmark = [pytest.mark.lab, pytest.mark.parametrize("release", WITH_OWN_STEPS, ids=str)]
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.parametrize("release", WITH_OWN_STEPS, ids=str),
+    pytest.mark.gate("compat", most=1),
+]
 
 
 @pytest.fixture(autouse=True)

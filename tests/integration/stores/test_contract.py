@@ -23,7 +23,7 @@ from tests.support import cluster_data
 from tests.support.cron_backups import at_revision
 from tests.support.golden_errors import raises_golden
 
-pytestmark = pytest.mark.stores
+pytestmark = [pytest.mark.stores, pytest.mark.gate("samples", most=12)]
 NAME = "prod-eu1-20260409t140000z-3f2a.db.zst.age"
 SIZES = [0, 1, 5_000_000, 8 << 20, (8 << 20) + 1, 30_000_000]
 """About the size of a part, on both sides of it."""

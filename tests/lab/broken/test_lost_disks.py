@@ -8,7 +8,7 @@ import pytest
 
 from tests.lab.broken.sample import assert_ends_healthy
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.gate("faults", most=1)]
 
 
 @pytest.mark.parametrize("seed", [14, 42])

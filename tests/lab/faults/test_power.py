@@ -12,7 +12,7 @@ from tests.lab.faults.kit import Row
 from tests.support.journal_commands import begins, ends, reaches
 from tests.support.waits import set_waits
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = [pytest.mark.timeout(1800), pytest.mark.gate("faults", most=1)]
 PATIENCE = {"command": "30s", "stop": "60s", "quorum": "60s", "restore": "60s"}
 """A dead host is given up sooner than by default."""
 

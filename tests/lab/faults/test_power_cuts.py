@@ -412,6 +412,8 @@ def _no_images_are_left(tmp_path):
 
 @pytest.mark.parametrize("loss", Loss, ids=lambda loss: loss.name.lower())
 @pytest.mark.parametrize("kind", MKFS)
+@pytest.mark.gate("faults", most=6, only={"kind": "ext4", "loss": Loss.ALL})
+@pytest.mark.gate("faults", most=6, only={"kind": "xfs", "loss": Loss.DATA})
 class TestCuts:
     @pytest.mark.parametrize("story", STORIES)
     def test_the_scripts_survive_a_power_cut(self, story, kind, loss, tmp_path):
@@ -423,6 +425,7 @@ class TestCuts:
 
 
 @pytest.mark.parametrize("mistake", ["unmounted", "never-mounted", "another-device", "another-image"])
+@pytest.mark.gate("faults")
 def test_the_guard_refuses_any_other_file_system(mistake, tmp_path, monkeypatch):
     """This never calls `cut_power`."""
     monkeypatch.delattr(fcntl, "ioctl")

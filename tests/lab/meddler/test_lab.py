@@ -9,7 +9,7 @@ import pytest
 from tests.lab.meddler.cases import ROUND, case_of
 from tests.lab.meddler.trial import run_trial
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.gate("faults", most=4)]
 
 
 @pytest.mark.parametrize("seed", range(1, ROUND + 1))

@@ -32,6 +32,7 @@ SHARES = 8
 @pytest.mark.sweep
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("story", [story for story in LAYOUTS if story not in LONG_STORIES])
+@pytest.mark.gate("sweep")
 def test_each_accident_at_each_place(story: str) -> None:
     assert_all_end_well(draw_cases(list_accidents(LAYOUTS[story]), SEED).values())
 
@@ -40,6 +41,9 @@ def test_each_accident_at_each_place(story: str) -> None:
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("share", range(SHARES))
 @pytest.mark.parametrize("story", LONG_STORIES)
+@pytest.mark.gate("sweep", most=2, only={"story": "rollback"})
+@pytest.mark.gate("sweep", most=1, only={"story": "return"})
+@pytest.mark.gate("sweep", most=1, only={"story": "own-steps-rollback"})
 def test_each_share_of_the_accidents_ends_well(story: str, share: int) -> None:
     cases = list(draw_cases(list_accidents(LAYOUTS[story]), SEED).values())
     random_for(story, SEED).shuffle(
@@ -50,6 +54,7 @@ def test_each_share_of_the_accidents_ends_well(story: str, share: int) -> None:
 
 @pytest.mark.sweep
 @pytest.mark.timeout(3600)
+@pytest.mark.gate("sweep")
 def test_pairs_of_accidents() -> None:
     assert_all_end_well(double_accident_cases(300, SEED))
 
@@ -83,6 +88,7 @@ REGRESSIONS = {
 
 
 @pytest.mark.parametrize(("layout", "part"), REGRESSIONS.values(), ids=REGRESSIONS)
+@pytest.mark.gate("proof")
 def test_a_fault_that_a_sweep_has_found_stays_mended(layout: Case, part: Part) -> None:
     assert_all_end_well(draw_cases(part.census(layout), SEED).values())
 
@@ -128,6 +134,7 @@ def notice(mutation: Mutation) -> None:
 
 
 @pytest.mark.parametrize("mutation", NOTICED)
+@pytest.mark.gate("proof", most=6)
 def test_the_sweep_notices_each_injected_bug(mutation: Mutation) -> None:
     with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as child:
         child.submit(notice, mutation).result()

@@ -32,6 +32,7 @@ TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())
 
 @pytest.mark.every_series(name="first-node-back-empty")
 @pytest.mark.parametrize("name", TABLE["clusters"])
+@pytest.mark.gate("faults", most=1)
 def test_the_answer_is_right_and_its_commands_work(name: str, up: Up) -> None:
     row = TABLE["clusters"][name]
     assert row["source"] in TABLE["sources"]

@@ -12,7 +12,7 @@ from tests.support.members import Member, b64, cluster, disks_of, notes_by_id, r
 from tests.support.series import EVERY
 from tests.support.workload import Workload
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.gate("samples", most=3, only={"series": "3.7"})]
 
 
 @pytest.fixture(params=EVERY)
