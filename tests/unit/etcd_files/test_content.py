@@ -40,7 +40,7 @@ from tests.support.snapshot_file import (
 SAMPLE = Path(__file__).parents[2] / "support/samples/etcd-3.5.16-kubernetes.db"
 
 
-def told(data: bytes, wanted: frozenset[bytes] = frozenset(), most: int = 600_000) -> tally.Tally:
+def count_live_keys(data: bytes, wanted: frozenset[bytes] = frozenset(), most: int = 600_000) -> tally.Tally:
     with opened(data) as fd:
         database = Database(fd, len(data))
         return tally.count_live(database, content._read_meta_number(database, b"finishedCompactRev"), wanted, most)
@@ -49,23 +49,28 @@ def told(data: bytes, wanted: frozenset[bytes] = frozenset(), most: int = 600_00
 @pytest.mark.parametrize(
     ("key", "kind"),
     [
-        (b"/registry/pods/default/web", "pods"),
-        (b"/registry/minions/m1", "nodes"),
-        (b"/registry/services/specs/default/web", "services"),
-        (b"/registry/services/endpoints/default/web", "endpoints"),
-        (b"/registry/cert-manager.io/certificates/default/web", "certificates.cert-manager.io"),
-        (
+        pytest.param(b"/registry/pods/default/web", "pods", id="an object in a namespace"),
+        pytest.param(b"/registry/minions/m1", "nodes", id="a Node has an old name"),
+        pytest.param(b"/registry/services/specs/default/web", "services", id="a Service is below specs"),
+        pytest.param(b"/registry/services/endpoints/default/web", "endpoints", id="Endpoints are below services"),
+        pytest.param(
+            b"/registry/cert-manager.io/certificates/default/web",
+            "certificates.cert-manager.io",
+            id="a custom resource",
+        ),
+        pytest.param(
             b"/registry/apiextensions.k8s.io/customresourcedefinitions/a.b.c",
             "customresourcedefinitions.apiextensions.k8s.io",
+            id="a definition with dots in its name",
         ),
-        (b"/registry/clusterroles/system:node", "clusterroles"),
-        (b"/registry/configmaps/default/a/b", "configmaps"),
-        (b"/registry/health", "other"),
-        (b"/registry/services/specs", "other"),
-        (b"compact_rev_key", "other"),
-        (b"/calico/v1/x/y", "other"),
-        (b"x/registry/pods/a", "other"),
-        (b"", "other"),
+        pytest.param(b"/registry/clusterroles/system:node", "clusterroles", id="a name with a colon"),
+        pytest.param(b"/registry/configmaps/default/a/b", "configmaps", id="a name with a slash"),
+        pytest.param(b"/registry/health", "other", id="a kind without an object"),
+        pytest.param(b"/registry/services/specs", "other", id="services without an object"),
+        pytest.param(b"compact_rev_key", "other", id="a key without slashes"),
+        pytest.param(b"/calico/v1/x/y", "other", id="another program's prefix"),
+        pytest.param(b"x/registry/pods/a", "other", id="the prefix is not at the start"),
+        pytest.param(b"", "other", id="an empty key"),
     ],
 )
 def test_the_kind_of_an_object_is_derived_from_its_key(key: bytes, kind: str) -> None:
@@ -96,7 +101,7 @@ def test_live_keys_are_those_of_a_model(
     live = {key for _, key, value in history if value is not None}
     live -= {key for key in live if next(v for _, k, v in reversed(history) if k == key) is None}
     data = keyspace(compact(history, compacted), fan, page_size, {b"finishedCompactRev": revision(compacted)})
-    found = told(data, frozenset([LONG, KEYS[0]]), most)
+    found = count_live_keys(data, frozenset([LONG, KEYS[0]]), most)
     kinds = Counter(map(kind_of, live))
     assert {content.kind_of_place(place.decode()): n for place, n in found.count_by_kind_path.items()} == kinds
     assert {p.encode() for p in found.wanted_keys_found} == live & {LONG, KEYS[0]}
@@ -113,16 +118,22 @@ def test_the_mark_of_a_bump_is_no_key() -> None:
     writer = Writer()
     entries = [(0, revision(2), key_value(b"/registry/pods/a/b", b"v")), (0, revision(1_000_000_002), b"")]
     inner = struct.pack("<QQ", writer.add(*leaf(entries)), 0)
-    assert told(writer.file(writer.tree([(1, b"key", inner)], 2))).count_by_kind_path == {b"pods": 1}
+    assert count_live_keys(writer.file(writer.tree([(1, b"key", inner)], 2))).count_by_kind_path == {b"pods": 1}
 
 
 def test_the_content_of_a_snapshot_of_a_real_etcd_is_read() -> None:
     found = read(SAMPLE, ["/registry/secrets/default/known", "/registry/secrets/default/none"])
-    assert (found.revision, found.keys, found.objects, found.kinds["pods"], found.kinds["nodes"]) == (51, 50, 49, 34, 3)
+    assert found.revision == 51
+    assert found.keys == 50
+    assert found.objects == 49
+    assert found.kinds["pods"] == 34
+    assert found.kinds["nodes"] == 3
     assert found.present == ("/registry/secrets/default/known",)
     assert found.volumes == ("pv-1",)
     assert [(m.name, m.id) for m in found.members] == [("m1", "bce89bc5256cfdf")]
-    assert (found.voters, found.cluster_version, found.storage_version) == (("bce89bc5256cfdf",), "3.5.0", "")
+    assert found.voters == ("bce89bc5256cfdf",)
+    assert found.cluster_version == "3.5.0"
+    assert found.storage_version == ""
     assert found.renewed == 1775743200
     assert Content.from_json(found.json()) == found
 
@@ -139,7 +150,9 @@ def test_versions_members_and_the_compaction_are_read_from_the_small_buckets(tmp
         snapshot(keyspace([(2, b"k", b"v")], meta=meta, members=members, cluster={b"clusterVersion": b"3.6.0"}))
     )
     found = read(path)
-    assert (found.storage_version, found.cluster_version, found.compacted) == ("3.6.0", "3.6.0", 9)
+    assert found.storage_version == "3.6.0"
+    assert found.cluster_version == "3.6.0"
+    assert found.compacted == 9
     assert found.voters == ()
     assert found.members == (content.SnapshotMember("0c", "m3", ("https://c:2380",)),)
 
@@ -173,8 +186,8 @@ def test_encrypted_live_objects_are_counted_without_showing_a_value(tmp_path: Pa
     assert "SECRET" not in found.json()
 
 
-def lease(value: bytes) -> float:
-    renewals = told(keyspace([(2, b"/registry/leases/kube-node-lease/m1", value)])).renewals
+def read_renewal_time(value: bytes) -> float:
+    renewals = count_live_keys(keyspace([(2, b"/registry/leases/kube-node-lease/m1", value)])).renewals
     return max((at for _, at in renewals), default=0)
 
 
@@ -182,16 +195,18 @@ def test_the_renewal_time_of_a_lease_is_read_from_protobuf_and_json() -> None:
     spec = text(1, b"m1") + b"\x10\x28" + text(4, b"\x08" + varint(1_775_743_200) + b"\x10\x07")
     raw = text(1, text(1, b"m1") + text(3, b"ns")) + text(2, spec)
     unknown = b"k8s\0" + text(1, text(1, b"coordination.k8s.io/v1") + text(2, b"Lease")) + text(2, raw)
-    assert lease(unknown) == 1_775_743_200
-    assert lease(b'{"spec":{"renewTime":"2026-04-09T14:00:00.000000Z"}}') == 1_775_743_200
-    assert lease(unknown[:-8]) == lease(b'{"spec":{"renewTime":"yesterday"}}') == lease(b"") == 0
-    assert lease(b'{"renewTime":"2026-99-09T14:00:00Z"}') == 0
+    assert read_renewal_time(unknown) == 1_775_743_200
+    assert read_renewal_time(b'{"spec":{"renewTime":"2026-04-09T14:00:00.000000Z"}}') == 1_775_743_200
+    assert read_renewal_time(unknown[:-8]) == 0
+    assert read_renewal_time(b'{"spec":{"renewTime":"yesterday"}}') == 0
+    assert read_renewal_time(b"") == 0
+    assert read_renewal_time(b'{"renewTime":"2026-99-09T14:00:00Z"}') == 0
 
 
 def test_keys_that_are_packed_in_several_chunks_count_once(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(inventory, "CHUNK", 3)
     history = [(number, b"/registry/pods/a/%d" % number, bytes(2100)) for number in range(2, 12)]
-    counted = told(keyspace(history, fan=2))
+    counted = count_live_keys(keyspace(history, fan=2))
     assert sorted(inventory.unpack(counted.inventory)) == sorted((key, number) for number, key, _ in history)
     expected_size = DefragmentedSize(4096)
     expected_size.add([2100] * len(history))
@@ -203,7 +218,7 @@ def test_a_controller_is_recognised_by_the_end_of_its_value(padding: int) -> Non
     metadata = {"annotations": {"padding": "x" * padding}}
     spec = {"template": {"spec": {"containers": [{"image": "ghcr.io/fluxcd/kustomize-controller:v1"}]}}}
     value = json.dumps({"metadata": metadata, "spec": spec}).encode()
-    counted = told(keyspace([(2, b"/registry/deployments/a/b", value)]))
+    counted = count_live_keys(keyspace([(2, b"/registry/deployments/a/b", value)]))
     assert counted.controllers == {"a/b": "Flux"}
 
 
@@ -213,11 +228,11 @@ def test_large_values_are_not_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     path.write_bytes(snapshot(keyspace([(i, b"/registry/b/%d" % i, bytes(1 << 20)) for i in range(2, 32)], fan=2)))
     most, total, pread = [0], [0], os.pread
 
-    def counted(fd: int, length: int, offset: int) -> bytes:
+    def count_and_read(fd: int, length: int, offset: int) -> bytes:
         most[0], total[0] = max(most[0], length), total[0] + length
         return pread(fd, length, offset)
 
-    monkeypatch.setattr(os, "pread", counted)
+    monkeypatch.setattr(os, "pread", count_and_read)
     assert read(path).keys == 30
     assert most[0] <= 16 * 4096
     assert total[0] < path.stat().st_size / 50
@@ -244,32 +259,38 @@ def test_a_tree_that_turns_in_a_circle() -> None:
     page = struct.unpack_from("<Q", raw, root)[0]
     struct.pack_into("<Q", raw, root + 16 + 8, page)  # its first child is itself
     with raises_golden(NotBolt):
-        told(bytes(raw))
+        count_live_keys(bytes(raw))
 
 
 @pytest.mark.parametrize(
-    "value", [b"\x0a", b"\x0a\x05abc", b"\x12\x01a", b"\x0a\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"]
+    "value",
+    [
+        b"\x0a",  # the key has no length
+        b"\x0a\x05abc",  # the key is cut off
+        b"\x12\x01a",  # the first field is not the key
+        b"\x0a\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",  # the length has too many bytes
+    ],
 )
 def test_a_malformed_key_value_record_is_refused(value: bytes) -> None:
     writer = Writer()
     inner = struct.pack("<QQ", writer.add(*leaf([(0, revision(2), value)])), 0)
     with raises_golden(NotBolt):
-        told(writer.file(writer.tree([(1, b"key", inner)], 2)))
+        count_live_keys(writer.file(writer.tree([(1, b"key", inner)], 2)))
 
 
 def test_a_page_whose_elements_or_values_do_not_fit() -> None:
     entries: list[Entry] = [(0, revision(2), key_value(b"/registry/a/b", b"v"))]
     for where, what in (
-        (10, struct.pack("<H", 400)),
-        (16 + 12, struct.pack("<I", 9000)),
-        (16 + 4, struct.pack("<I", 4090)),
+        (10, struct.pack("<H", 400)),  # too many elements
+        (16 + 12, struct.pack("<I", 9000)),  # the value is too long
+        (16 + 4, struct.pack("<I", 4090)),  # the key begins too late
     ):
         writer = Writer()
         number = writer.add(*leaf(entries))
         data = bytearray(writer.file(writer.tree([(1, b"key", struct.pack("<QQ", number, 0))], 2)))
         data[number * 4096 + where : number * 4096 + where + len(what)] = what
         with raises_golden(NotBolt):
-            told(bytes(data))
+            count_live_keys(bytes(data))
 
 
 # --- in a process of its own ---
@@ -308,7 +329,8 @@ def test_the_reading_process_ends_if_its_parent_is_gone(tmp_path: Path) -> None:
         asked = json.dumps({"path": str(path), "wanted": [], "parent": parent})
         argv = [sys.executable, "-m", "runbook.etcd_files.format.reading_process"]
         done = subprocess.run(argv, input=asked, capture_output=True, text=True, check=False)
-        assert (done.returncode, bool(done.stdout)) == (code, not code)
+        assert done.returncode == code
+        assert bool(done.stdout) == (code == 0)
 
 
 def test_a_file_that_is_written_to_meanwhile(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -316,12 +338,12 @@ def test_a_file_that_is_written_to_meanwhile(tmp_path: Path, monkeypatch: pytest
     path.write_bytes(SAMPLE.read_bytes())
     whole = content._content
 
-    def slow(*args: Any) -> Content:
+    def append_and_read(*args: Any) -> Content:
         with path.open("ab") as file:
             file.write(b"more")
         return whole(*args)
 
-    monkeypatch.setattr(content, "_content", slow)
+    monkeypatch.setattr(content, "_content", append_and_read)
     with raises_golden(content.FileChanged):
         read(path)
 
@@ -333,11 +355,11 @@ def test_a_change_of_the_file_mode_during_the_reading_is_harmless(
     path.write_bytes(SAMPLE.read_bytes())
     whole = content._content
 
-    def meanwhile(*args: Any) -> Content:
+    def chmod_and_read(*args: Any) -> Content:
         path.chmod(0o640)
         return whole(*args)
 
-    monkeypatch.setattr(content, "_content", meanwhile)
+    monkeypatch.setattr(content, "_content", chmod_and_read)
     assert read(path).keys == 50
 
 
@@ -347,5 +369,6 @@ def test_the_snapshot_is_opened_only_for_reading(tmp_path: Path) -> None:
     path.chmod(0o400)
     before = path.stat()
     read(path)
-    assert (path.read_bytes(), path.stat().st_mtime_ns) == (SAMPLE.read_bytes(), before.st_mtime_ns)
+    assert path.read_bytes() == SAMPLE.read_bytes()
+    assert path.stat().st_mtime_ns == before.st_mtime_ns
     assert json.loads(read(path).json())["keys"] == 50

@@ -24,7 +24,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.sampled]
 ENDED = json.dumps({"status": {"conditions": [{"type": "Complete", "status": "True"}]}})
 
 
-def key(name: str) -> bytes:
+def build_key(name: str) -> bytes:
     return f"/registry/{name}".encode()
 
 
@@ -45,9 +45,9 @@ def go_on(member: Member) -> Changes:
         member.delete(f"/registry/{name}")
     member.put("/registry/serviceaccounts/shop/ci")
     member.put("/registry/configmaps/shop/last")
-    deleted = [key("jobs/shop/old"), key("secrets/shop/token"), key("serviceaccounts/shop/ci")]
-    bill = [key("jobs/shop/bill")]
-    return Changes([key("configmaps/shop/last"), key("serviceaccounts/shop/ci")], bill, deleted, bill)
+    deleted = [build_key("jobs/shop/old"), build_key("secrets/shop/token"), build_key("serviceaccounts/shop/ci")]
+    bill = [build_key("jobs/shop/bill")]
+    return Changes([build_key("configmaps/shop/last"), build_key("serviceaccounts/shop/ci")], bill, deleted, bill)
 
 
 def start_empty(member: Member, writes: int) -> None:
@@ -59,7 +59,7 @@ def start_empty(member: Member, writes: int) -> None:
     member.kill()
 
 
-@pytest.mark.parametrize("kubeadm", [True, False])
+@pytest.mark.parametrize("kubeadm", [pytest.param(True, id="with kubeadm"), pytest.param(False, id="without kubeadm")])
 def test_every_write_up_to_the_stop_is_counted_also_after_a_compaction(kubeadm: bool) -> None:
     with cluster(3, "3.5", "--backend-batch-interval=1h") as members:
         fill(members[0], kubeadm=kubeadm)
@@ -70,13 +70,12 @@ def test_every_write_up_to_the_stop_is_counted_also_after_a_compaction(kubeadm: 
         stop(members)
         loss = count(members, snapshot)
         assert loss.changes
-        assert set(loss.changes.created) == {*truth.created, key("configmaps/shop/zz")}
-        assert (loss.changes.changed, loss.changes.deleted, loss.changes.unfinished_jobs) == (
-            truth.changed,
-            truth.deleted,
-            truth.unfinished_jobs,
-        )
-        assert (loss.why, loss.other_clusters) == ("", [])
+        assert set(loss.changes.created) == {*truth.created, build_key("configmaps/shop/zz")}
+        assert loss.changes.changed == truth.changed
+        assert loss.changes.deleted == truth.deleted
+        assert loss.changes.unfinished_jobs == truth.unfinished_jobs
+        assert loss.why == ""
+        assert loss.other_clusters == []
 
 
 def test_the_log_counts_before_the_question_as_the_old_data_does_afterwards() -> None:
@@ -89,7 +88,7 @@ def test_the_log_counts_before_the_question_as_the_old_data_does_afterwards() ->
         assert count(members, members[0].box.directory / "built.db", account).changes == truth
 
 
-@pytest.mark.parametrize("writes", [3, 130])
+@pytest.mark.parametrize("writes", [pytest.param(3, id="few writes"), pytest.param(130, id="many writes")])
 def test_the_writes_to_a_wiped_node_are_counted_apart(writes: int) -> None:
     with cluster(3) as members:
         fill(members[0])
@@ -97,13 +96,15 @@ def test_the_writes_to_a_wiped_node_are_counted_apart(writes: int) -> None:
         start_empty(members[0], writes)
         account = recover(members)
         loss = count(members, members[0].box.directory / "built.db", account)
-        assert (loss.changes, loss.why) == (Changes(), "")
-        assert [(one.hosts, one.writes, len(one.keys)) for one in loss.other_clusters] == [
-            (["m1"], writes, min(4, writes))
-        ]
+        assert loss.changes == Changes()
+        assert loss.why == ""
+        (other,) = loss.other_clusters
+        assert other.hosts == ["m1"]
+        assert other.writes == writes
+        assert len(other.keys) == min(4, writes)
 
 
-@pytest.mark.parametrize("writes", [3, 130])
+@pytest.mark.parametrize("writes", [pytest.param(3, id="few writes"), pytest.param(130, id="many writes")])
 def test_without_the_old_data_the_loss_is_unknown(writes: int) -> None:
     with cluster() as members:
         fill(members[0])
@@ -111,7 +112,9 @@ def test_without_the_old_data_the_loss_is_unknown(writes: int) -> None:
         stop(members)
         start_empty(members[0], writes)
         loss = count(members, snapshot)
-        assert (loss.changes, bool(loss.why), [one.writes for one in loss.other_clusters]) == (None, True, [writes])
+        assert loss.changes is None
+        assert loss.why
+        assert [one.writes for one in loss.other_clusters] == [writes]
 
 
 def test_one_disk_of_three_gives_a_lower_bound_and_a_damaged_one_is_passed_over() -> None:
@@ -121,11 +124,15 @@ def test_one_disk_of_three_gives_a_lower_bound_and_a_damaged_one_is_passed_over(
         truth = go_on(members[0])
         stop(members)
         (members[0].data / "member/snap/db").write_bytes(b"damaged")
-        assert (count(members, snapshot).changes, count(members, snapshot).why) == (truth, "")
+        loss = count(members, snapshot)
+        assert loss.changes == truth
+        assert loss.why == ""
         for member in members[:2]:
             shutil.rmtree(member.data)
         loss = count(members, snapshot)
-        assert (loss.changes, loss.member, bool(loss.why)) == (truth, "m3", True)
+        assert loss.changes == truth
+        assert loss.member == "m3"
+        assert loss.why
 
 
 def test_the_writes_in_restored_data_that_was_set_aside_are_not_called_lost() -> None:
@@ -136,7 +143,8 @@ def test_the_writes_in_restored_data_that_was_set_aside_are_not_called_lost() ->
         for member in members[1:]:
             shutil.move(member.data, f"{member.data}.bak")
         plain, aside = (count(members, built, account, set_aside=aside).why for aside in (False, True))
-        assert ("m2, m3" in plain, "m2, m3" in aside) == (True, False)
+        assert "m2, m3" in plain
+        assert "m2, m3" not in aside
         for kept, why in ((True, aside), (False, plain)):
             notes = [*account.notes, {"id": "uncertain", "data": {"kept": kept}}]
             assert count(members, built, replace(account, notes=notes), set_aside=True).why == why
@@ -167,7 +175,8 @@ def test_the_hosts_send_no_database_if_they_have_python(in_order: bool, tmp_path
                 at_the_stop.read_ends(disks)
                 host.spent()
                 loss = at_the_stop.count_loss(disks, lambda: snapshot)
-            assert (loss.changes, loss.why) == (truth, "")
+            assert loss.changes == truth
+            assert loss.why == ""
             assert (host.spent() < 1_000_000) == (equipment == "all")
 
 
@@ -189,7 +198,9 @@ def test_the_writes_of_the_chosen_history_are_not_called_lost() -> None:
             member.kill()
         account, built = recover(members, member="m1", force=True), one.box.directory / "built.db"
         loss = count(members, built, account)
-        assert (loss.member, len(loss.changes.created), "m1" in loss.why) == ("m2", 5, False)
+        assert loss.member == "m2"
+        assert len(loss.changes.created) == 5
+        assert "m1" not in loss.why
         one.start([one])
         one.wait()
         one.put("/registry/configmaps/m1/late")
@@ -211,7 +222,10 @@ def test_another_cluster_is_not_compared_with_the_snapshot() -> None:
         go_on(member)
         member.kill()
         loss = count([member], snapshot)
-        assert (loss.changes, [(one.hosts, one.is_set_up) for one in loss.other_clusters]) == (None, [(["m1"], True)])
+        assert loss.changes is None
+        (other,) = loss.other_clusters
+        assert other.hosts == ["m1"]
+        assert other.is_set_up is True
 
 
 @pytest.mark.parametrize("second", ["ran", "voter", "learner"])
@@ -233,7 +247,8 @@ def test_a_member_that_never_ran_had_no_writes(second: str) -> None:
         shutil.rmtree(two.data)
         account = recover(members)
         loss = count(members, one.box.directory / "built.db", account)
-        assert (account.complete, not loss.why) == (second != "ran",) * 2
+        assert account.complete == (second != "ran")
+        assert bool(loss.why) == (second == "ran")
 
 
 def test_the_log_leaves_out_what_the_control_plane_keeps_itself() -> None:

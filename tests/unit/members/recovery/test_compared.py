@@ -41,12 +41,19 @@ def test_created_and_changed_keys_that_the_snapshot_lacks_are_listed(
     keys, member, restored, created, changed, is_doubtful
 ):
     loss = compare_keys("m1", keys(member), keys(restored))
-    assert (list(loss.changes.created), list(loss.changes.changed)) == (created, changed)
+    assert list(loss.changes.created) == created
+    assert list(loss.changes.changed) == changed
     assert bool(loss.doubt) == is_doubtful
 
 
 @pytest.mark.parametrize(
-    ("index", "revision", "was_restored"), [(50, 6, False), (60, 9, False), (4, 6, True), (60, 10**9, True)]
+    ("index", "revision", "was_restored"),
+    [
+        pytest.param(50, 6, False, id="the same data"),
+        pytest.param(60, 9, False, id="an entry for each new revision"),
+        pytest.param(4, 6, True, id="the log began anew"),
+        pytest.param(60, 10**9, True, id="the revision was bumped"),
+    ],
 )
 def test_data_from_a_later_restore_is_recognised(keys, index, revision, was_restored):
     restored = replace(keys(HISTORY), index=50)

@@ -49,7 +49,7 @@ NAMESPACES, LEASE = "/registry/namespaces/", "/registry/leases/kube-system/leade
 MARKED = "a value that the log has too "
 
 
-def ends(files: dict[str, bytes]):
+def read_log_ends(files: dict[str, bytes]):
     with contextlib.closing(Entries()) as entries:
         lengths = {name: len(data) for name, data in files.items()}
         for log in log_end.read_longer_ends(lengths, lambda name, first, end: files[name][first:end], entries):
@@ -58,7 +58,7 @@ def ends(files: dict[str, bytes]):
 
 @pytest.mark.sampled
 @pytest.mark.slow
-@pytest.mark.parametrize("size", [3000, 300_000])
+@pytest.mark.parametrize("size", [pytest.param(3000, id="small entries"), pytest.param(300_000, id="large entries")])
 def test_reading_only_the_end_of_a_log_agrees_with_reading_all_of_it(size):
     files = wal.new_cluster_log()
     written = {index: wal.put(f"/{index}", "v" * size) for index in range(2, 2 + 2_400_000 // size)}
@@ -66,20 +66,32 @@ def test_reading_only_the_end_of_a_log_agrees_with_reading_all_of_it(size):
         if index == len(written):
             files.cut(index)
         files.entry(index, 2, data).state(2, 0, index - 1)
-    whole, found = wal.read(files.files), list(ends(files.files))
+    whole, found = wal.read(files.files), list(read_log_ends(files.files))
     assert found[-1][0] == whole
     assert found[0][0].first_index >= len(written)
     for log, entries in found[:-1]:
         assert replace(whole, first_index=log.first_index, members=None, committed_members=None, changes=()) == log
         assert entries == {index: data for index, data in written.items() if index >= log.first_index}
     last = files.files[files.name]
-    assert list(ends(files.files | {files.name: last[:-1000] + b"?" + last[-999:]}))[-1][0].tail is LogTail.CORRUPT
+    damaged = files.files | {files.name: last[:-1000] + b"?" + last[-999:]}
+    damaged_log, _ = list(read_log_ends(damaged))[-1]
+    assert damaged_log.tail is LogTail.CORRUPT
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("zeros", [512, 4096, 70_000, 250_000])
-@pytest.mark.parametrize("between_records", [False, True])
-@pytest.mark.parametrize("is_hole", [False, True])
+@pytest.mark.parametrize(
+    "zeros",
+    [
+        pytest.param(512, id="a sector"),
+        pytest.param(4096, id="a page"),
+        pytest.param(70_000, id="several entries"),
+        pytest.param(250_000, id="most of the log"),
+    ],
+)
+@pytest.mark.parametrize(
+    "between_records", [pytest.param(False, id="inside a record"), pytest.param(True, id="between records")]
+)
+@pytest.mark.parametrize("is_hole", [pytest.param(False, id="torn write"), pytest.param(True, id="hole")])
 def test_partial_and_full_readings_both_tell_a_hole_from_a_torn_write(tmp_path, zeros, between_records, is_hole):
     files, at = wal.new_cluster_log(), 0
     for index in range(2, 20):
@@ -93,8 +105,9 @@ def test_partial_and_full_readings_both_tell_a_hole_from_a_torn_write(tmp_path, 
     (tmp_path / "wal" / files.name).write_bytes(data)
     with contextlib.closing(CopiedDisk(tmp_path)) as whole:
         whole.read_log()
-    end, _ = list(ends({files.name: data}))[-1]
-    assert (end, end.tail is LogTail.CORRUPT) == (whole.log, is_hole)
+    end, _ = list(read_log_ends({files.name: data}))[-1]
+    assert end == whole.log
+    assert (end.tail is LogTail.CORRUPT) == is_hole
 
 
 def renew(member, minute: int) -> None:
@@ -144,12 +157,12 @@ def host(request, monkeypatch, tmp_path):
     made = ShellHost(monkeypatch, tmp_path, getattr(request, "param", "all"))
     with contextlib.ExitStack() as held:
 
-        def disk(data):
+        def open_disk(data):
             found = held.enter_context(contextlib.closing(HostDisk(target(data, data.name))))
             found.read_position()
             return found
 
-        made.disk = disk
+        made.open_disk = open_disk
         yield made
     shared_copy.remove_fetched()
 
@@ -158,15 +171,16 @@ def host(request, monkeypatch, tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("host", ["no-python"], indirect=True)
 def test_position_and_end_cost_little(dead, host):
-    disk = host.disk(dead.data)
+    disk = host.open_disk(dead.data)
     assert skimming.measure_disk(disk, 1_000_000).is_large
-    assert not skimming.measure_disk(host.disk(dead.data.with_name("early")), 100_000).is_large
+    assert not skimming.measure_disk(host.open_disk(dead.data.with_name("early")), 100_000).is_large
     assert skimming.skim(disk, serves=False)
     assert skimming.was_set_up(disk)
     assert host.spent() < 300_000
     with disks_of([dead]) as (whole,):
         whole.read_log()
-    assert (ask_position(disk.ask, disk.database_path), disk.log.end) == (whole.position, whole.log.end)
+    assert ask_position(disk.ask, disk.database_path) == whole.position
+    assert disk.log.end == whole.log.end
     assert disk.verify().state == "unknown"
 
 
@@ -178,7 +192,7 @@ def test_a_hole_long_before_the_end_is_a_reason_to_read_all_and_refuses_a_restar
     with next(tmp_path.glob("holed/member/wal/*.wal")).open("r+b") as file:
         file.seek(1 << 20)
         file.write(bytes(512))
-    assert not skimming.skim(host.disk(tmp_path / "holed"), serves=False)
+    assert not skimming.skim(host.open_disk(tmp_path / "holed"), serves=False)
     for data, severity in ((dead.data, Severity.OK), (tmp_path / "holed", Severity.BLOCKS)):
         n, check = target(data, "m1"), WholeLog()
         restart, stopped = replace(plan("restart: m1"), nodes=(n.node,)), {"m1": [Result(1)]}
@@ -190,7 +204,7 @@ def test_a_hole_long_before_the_end_is_a_reason_to_read_all_and_refuses_a_restar
 @pytest.mark.sampled
 @pytest.mark.slow
 def test_python_finds_the_same_position(dead, host):
-    disk = host.disk(dead.data)
+    disk = host.open_disk(dead.data)
     assert parse_position(disk.files.run_task("position", disk.database_path)) == disk.position
 
 
@@ -208,10 +222,11 @@ def test_the_ends_of_busy_members_show_one_history(host):
             members[0].put(f"/{number}", "v" * 50_000)
         writer = pool.submit(write)
         try:
-            disks = [host.disk(m.data) for m in members]
-            assert [(disk.is_position_consistent, skimming.skim(disk, serves=True)) for disk in disks] == [
-                (True, True)
-            ] * 3
+            disks = [host.open_disk(m.data) for m in members]
+            assert len(disks) == 3
+            for disk in disks:
+                assert disk.is_position_consistent is True
+                assert skimming.skim(disk, serves=True) is True
             assert skimming.share_one_history(disks)
         finally:
             over.set()
@@ -222,10 +237,13 @@ def test_the_ends_of_busy_members_show_one_history(host):
 
 @pytest.mark.sampled
 @pytest.mark.slow
-@pytest.mark.parametrize("purged", [False, True])
-@pytest.mark.parametrize(("name", "belongs"), [("early", True), ("other", False)])
+@pytest.mark.parametrize("purged", [pytest.param(False, id="whole log"), pytest.param(True, id="purged log")])
+@pytest.mark.parametrize(
+    ("name", "belongs"),
+    [pytest.param("early", True, id="the same member earlier"), pytest.param("other", False, id="another history")],
+)
 def test_an_older_disk_is_compared_on_the_host(dead, host, name, belongs, purged):
-    newer, older = host.disk(dead.data), host.disk(dead.data.with_name(name))
+    newer, older = host.open_disk(dead.data), host.open_disk(dead.data.with_name(name))
     older.read_log()
     assert skimming.skim(newer, serves=False)
     assert relate_logs(newer.candidate(), older.candidate()) is LogRelation.UNKNOWN
@@ -238,7 +256,7 @@ def test_an_older_disk_is_compared_on_the_host(dead, host, name, belongs, purged
 @pytest.mark.sampled
 @pytest.mark.slow
 def test_the_host_finds_the_deletion_with_its_revision_and_time(dead, host):
-    skimming.skim(disk := host.disk(dead.data), serves=False)
+    skimming.skim(disk := host.open_disk(dead.data), serves=False)
     host.spent()
     quick, counted = (
         find_deletions(log_search.search_events(disk, [NAMESPACES], [NAMESPACES], counted=counted), 0)
@@ -283,25 +301,29 @@ def test_writes_that_an_alarm_has_refused_do_not_move_a_deletion(host):
             renew(member, minute)
         member.snapshot()
         member.kill()
-        skimming.skim(disk := host.disk(member.data), serves=False)
+        skimming.skim(disk := host.open_disk(member.data), serves=False)
         _, found = find_deletions(log_search.search_events(disk, [NAMESPACES], [NAMESPACES], counted=True), 0)
     assert {deletion.namespace: deletion.revision for deletion in found} == truth
 
 
 @pytest.mark.sampled
 @pytest.mark.slow
-@pytest.mark.parametrize(("host", "most"), [("all", 100_000), ("no-python", 7_000_000)], indirect=["host"])
+@pytest.mark.parametrize(
+    ("host", "most"),
+    [pytest.param("all", 100_000, id="with Python"), pytest.param("no-python", 7_000_000, id="without Python")],
+    indirect=["host"],
+)
 def test_the_nodes_come_without_the_database(dead, host, most):
-    disk = host.disk(dead.data)
+    disk = host.open_disk(dead.data)
     with tempfile.TemporaryFile() as out:
         disk.download_keys(disk.database_path, ["/registry/minions/"], out)
         assert [node.name for node in read_nodes(out)] == ["w2"]
     assert host.spent() < most
 
 
-def built(host, data) -> bytes:
+def build_and_read_trailer(host, data) -> bytes:
     with tempfile.TemporaryFile() as out, shared_copy.keeping(str):
-        sources.build_from_members([host.disk(data)], Recovery("freshest"), out)
+        sources.build_from_members([host.open_disk(data)], Recovery("freshest"), out)
         return os.pread(out.fileno(), 32, out.seek(-32, os.SEEK_END))
 
 
@@ -310,20 +332,22 @@ def built(host, data) -> bytes:
 def test_a_value_travels_once_and_is_still_compared_with_the_log(dead, host, tmp_path):
     recover([dead])
     trailer = (dead.box.directory / "built.db").read_bytes()[-32:]
-    assert (built(host, dead.data), host.spent() < 4_600_000) == (trailer, True)
-    assert (built(host, dead.data), host.spent() < 250_000) == (trailer, True)
+    assert build_and_read_trailer(host, dead.data) == trailer
+    assert host.spent() < 4_600_000
+    assert build_and_read_trailer(host, dead.data) == trailer
+    assert host.spent() < 250_000
     shared_copy.remove_fetched()
     subprocess.run(["cp", "-a", "--sparse=always", dead.data, tmp_path], check=True)
     database = tmp_path / "m1/member/snap/db"
     database.write_bytes(database.read_bytes().replace(f"{MARKED}7 ".encode(), f"{MARKED}7!".encode()))
     with pytest.raises(Refused) as refused:
-        built(host, tmp_path / "m1")
+        build_and_read_trailer(host, tmp_path / "m1")
     assert refused.value.reference == "member-data-unreadable"
 
 
 @pytest.fixture
 def set_aside(dead, host, monkeypatch):
-    files = host.disk(dead.data).files
+    files = host.open_disk(dead.data).files
     hosts = SimpleNamespace(ask=lambda asked: {"m1": [files.ask(command) for command in asked["m1"]]})
     monkeypatch.setattr(kept_data, "set_aside_data_dir", lambda _: str(dead.data))
     return rollback_source.read_set_aside_data(hosts, [target(dead.data)])
@@ -353,7 +377,8 @@ def test_a_rollback_fetches_each_value_once_and_keeps_no_copy(set_aside, host):
 def test_a_rollback_reads_large_data_compressed_and_knows_a_lost_host(set_aside, host, monkeypatch):
     with set_aside as kept:
         (disk,) = kept.disks
-        assert (disk.verify().state, disk.is_log_shortened) == ("verified", False)
+        assert disk.verify().state == "verified"
+        assert disk.is_log_shortened is False
         assert host.spent() < 11_000_000
         monkeypatch.setattr(WAITS, "lost_host", 0)
         host.cuts = [1000] * 3
@@ -365,28 +390,35 @@ def test_a_rollback_reads_large_data_compressed_and_knows_a_lost_host(set_aside,
 @pytest.mark.slow
 @pytest.mark.parametrize("host", ["no-python"], indirect=True)
 def test_without_python_a_log_is_copied_for_a_deletion_or_else_the_gap_is_named(dead, host):
-    skimming.skim(disk := host.disk(dead.data), serves=False)
+    skimming.skim(disk := host.open_disk(dead.data), serves=False)
     found = with_deletions(ClusterFacts(), disk, time.time() + 86_400)
-    assert ([gap.id for gap in found.not_checked], host.spent() < 300_000) == (["deletions"], True)
+    assert [gap.id for gap in found.not_checked] == ["deletions"]
+    assert host.spent() < 300_000
     found = with_deletions(ClusterFacts(), disk, 0)
-    assert ([one.revision for one in found.deletions], found.not_checked) == ([dead.deleted], ())
+    assert [one.revision for one in found.deletions] == [dead.deleted]
+    assert found.not_checked == ()
 
 
 @pytest.mark.sampled
 @pytest.mark.slow
-@pytest.mark.parametrize(("key", "end"), [("/registry/", "/registry0"), ("\0", "\0"), ("/registry/a", "/registry/d")])
+@pytest.mark.parametrize(
+    ("key", "end"),
+    [
+        pytest.param("/registry/", "/registry0", id="the whole registry"),
+        pytest.param("\0", "\0", id="every key"),
+        pytest.param("/registry/a", "/registry/d", id="a part of the registry"),
+    ],
+)
 def test_the_host_finds_the_deletion_of_any_range(host, key, end):
     with cluster() as (m,):
         set_up(m)
         m.call("kv/deleterange", key=b64(key), range_end=b64(end))
         m.snapshot()
         m.kill()
-        skimmed, whole = host.disk(m.data), host.disk(m.data)
+        skimmed, whole = host.open_disk(m.data), host.open_disk(m.data)
         assert skimming.skim(skimmed, serves=False)
         whole.read_log()
-        assert (
-            with_deletions(ClusterFacts(), skimmed, 0).deletions
-            == with_deletions(ClusterFacts(), whole, 0).deletions
-            != ()
-        )
+        deletions = with_deletions(ClusterFacts(), skimmed, 0).deletions
+        assert deletions == with_deletions(ClusterFacts(), whole, 0).deletions
+        assert deletions != ()
         assert log_search.may_have_deleted(skimmed, [NAMESPACES], 0)
