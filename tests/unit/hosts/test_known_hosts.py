@@ -24,7 +24,7 @@ RSA = base64.b64encode(b"rsa key").decode()
 OTHER = base64.b64encode(b"another key").decode()
 
 
-def keys(tmp_path: Path, text: str, host: str = "m1", port: int = 22) -> list[str]:
+def list_accepted_keys(tmp_path: Path, text: str, host: str = "m1", port: int = 22) -> list[str]:
     file = tmp_path / "known_hosts"
     file.write_text(text)
     found = read_known_keys([file], host, port)
@@ -34,34 +34,55 @@ def keys(tmp_path: Path, text: str, host: str = "m1", port: int = 22) -> list[st
 @pytest.mark.parametrize(
     ("line", "host", "port", "expected"),
     [
-        (f"m1 ssh-ed25519 {ED}", "m1", 22, [ED]),
-        (f"m1 ssh-ed25519 {ED} a comment", "M1", 22, [ED]),
-        (f"m1,10.0.1.10 ssh-ed25519 {ED}", "10.0.1.10", 22, [ED]),
-        (f"m1 ssh-ed25519 {ED}", "m1", 2222, []),
-        (f"[m1]:2222 ssh-ed25519 {ED}", "m1", 2222, [ED]),
-        (f"[m1]:2222 ssh-ed25519 {ED}", "m1", 22, []),
-        (f"*.internal,!bad.internal ssh-ed25519 {ED}", "cp1.internal", 22, [ED]),
-        (f"*.internal,!bad.internal ssh-ed25519 {ED}", "bad.internal", 22, []),
-        (f"10.0.1.1? ssh-ed25519 {ED}", "10.0.1.12", 22, [ED]),
-        (f"m1 ssh-rsa {RSA}\nm1 ssh-ed25519 {ED}\nm1 ssh-ed25519 {OTHER}", "m1", 22, [RSA, ED, OTHER]),
-        (f"@revoked m1 ssh-ed25519 {ED}\nm1 ssh-ed25519 {ED}\nm1 ssh-rsa {RSA}", "m1", 22, [RSA]),
-        (f"@cert-authority m1 ssh-ed25519 {ED}", "m1", 22, []),
-        (f"# m1 ssh-ed25519 {ED}\n\nm1 ssh-ed25519\nm1 ssh-ed25519 no=base64!\n|1|x ssh-ed25519 {ED}", "m1", 22, []),
+        pytest.param(f"m1 ssh-ed25519 {ED}", "m1", 22, [ED], id="a plain line"),
+        pytest.param(f"m1 ssh-ed25519 {ED} a comment", "M1", 22, [ED], id="a comment and a name in capitals"),
+        pytest.param(f"m1,10.0.1.10 ssh-ed25519 {ED}", "10.0.1.10", 22, [ED], id="a list of names"),
+        pytest.param(f"m1 ssh-ed25519 {ED}", "m1", 2222, [], id="a plain name is not for another port"),
+        pytest.param(f"[m1]:2222 ssh-ed25519 {ED}", "m1", 2222, [ED], id="a name with its port"),
+        pytest.param(f"[m1]:2222 ssh-ed25519 {ED}", "m1", 22, [], id="a name with a port is not for the default port"),
+        pytest.param(f"*.internal,!bad.internal ssh-ed25519 {ED}", "cp1.internal", 22, [ED], id="a wildcard"),
+        pytest.param(f"*.internal,!bad.internal ssh-ed25519 {ED}", "bad.internal", 22, [], id="a negated name"),
+        pytest.param(f"10.0.1.1? ssh-ed25519 {ED}", "10.0.1.12", 22, [ED], id="a wildcard for one character"),
+        pytest.param(
+            f"m1 ssh-rsa {RSA}\nm1 ssh-ed25519 {ED}\nm1 ssh-ed25519 {OTHER}",
+            "m1",
+            22,
+            [RSA, ED, OTHER],
+            id="several keys",
+        ),
+        pytest.param(
+            f"@revoked m1 ssh-ed25519 {ED}\nm1 ssh-ed25519 {ED}\nm1 ssh-rsa {RSA}", "m1", 22, [RSA], id="a revoked key"
+        ),
+        pytest.param(f"@cert-authority m1 ssh-ed25519 {ED}", "m1", 22, [], id="an authority is no host key"),
+        pytest.param(
+            f"# m1 ssh-ed25519 {ED}\n\nm1 ssh-ed25519\nm1 ssh-ed25519 no=base64!\n|1|x ssh-ed25519 {ED}",
+            "m1",
+            22,
+            [],
+            id="comments and malformed lines",
+        ),
     ],
 )
 def test_the_keys_of_a_host_are_found_in_each_form_of_line(
     tmp_path: Path, line: str, host: str, port: int, expected: list[str]
 ) -> None:
-    assert keys(tmp_path, line + "\n", host, port) == expected
+    assert list_accepted_keys(tmp_path, line + "\n", host, port) == expected
 
 
 @pytest.mark.parametrize(
-    ("patterns", "certified"), [("m1", True), ("*", True), ("m2,*.internal", False), ("*,!m1", False)]
+    ("patterns", "certified"),
+    [
+        pytest.param("m1", True, id="for this host"),
+        pytest.param("*", True, id="for all hosts"),
+        pytest.param("m2,*.internal", False, id="for other hosts"),
+        pytest.param("*,!m1", False, id="for all but this host"),
+    ],
 )
 def test_a_certificate_authority_is_noticed(tmp_path: Path, patterns: str, certified: bool) -> None:
     (tmp_path / "known_hosts").write_text(f"@cert-authority {patterns} ssh-ed25519 {ED}\n")
     found = read_known_keys([tmp_path / "known_hosts"], "m1", 22)
-    assert (found.has_authority, found.keys) == (certified, ())
+    assert found.has_authority == certified
+    assert found.keys == ()
 
 
 @pytest.mark.slow
@@ -88,23 +109,32 @@ def test_the_algorithms_to_ask_for_are_those_that_can_be_compared(tmp_path: Path
 @pytest.mark.parametrize(
     ("word", "user", "host", "port"),
     [
-        ("bastion.internal", None, "bastion.internal", None),
-        ("ops@bastion:2200", "ops", "bastion", 2200),
-        ("ops@[fe80::1]:2200", "ops", "fe80::1", 2200),
-        ("[::1]", None, "::1", None),
-        ("::1", None, "::1", None),
+        pytest.param("bastion.internal", None, "bastion.internal", None, id="only a host"),
+        pytest.param("ops@bastion:2200", "ops", "bastion", 2200, id="user, host and port"),
+        pytest.param("ops@[fe80::1]:2200", "ops", "fe80::1", 2200, id="IPv6 with user and port"),
+        pytest.param("[::1]", None, "::1", None, id="IPv6 in brackets"),
+        pytest.param("::1", None, "::1", None, id="bare IPv6"),
     ],
 )
 def test_a_jump_host_is_parsed_into_user_host_and_port(
     word: str, user: str | None, host: str, port: int | None
 ) -> None:
     hop = Address.from_ssh("m1", "cp1", Ssh(jump="x", known_hosts_file=Path("/k"))).jump_host(word)
-    assert (hop.user, hop.host, hop.port, hop.jump, hop.known_hosts_file) == (user, host, port, "", "/k")
+    assert hop.user == user
+    assert hop.host == host
+    assert hop.port == port
+    assert hop.jump == ""
+    assert hop.known_hosts_file == "/k"
 
 
 @pytest.mark.parametrize(
     ("user", "sudo", "elevates"),
-    [("root", "auto", False), ("ops", "auto", True), ("root", "always", True), ("ops", "never", False)],
+    [
+        pytest.param("root", "auto", False, id="root needs none"),
+        pytest.param("ops", "auto", True, id="another user needs it"),
+        pytest.param("root", "always", True, id="forced for root"),
+        pytest.param("ops", "never", False, id="forbidden for another user"),
+    ],
 )
 def test_the_use_of_sudo_follows_from_the_user_and_the_setting(user: str, sudo: str, elevates: bool) -> None:
     address = Address("m1", "cp1", user=user, sudo=sudo)
@@ -123,13 +153,15 @@ def test_importing_the_package_does_not_import_fabric() -> None:
 @pytest.mark.parametrize(
     ("text", "is_one"),
     [
-        ("-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n", True),
-        ("-----BEGIN RSA PRIVATE KEY-----\r\nAAAA\r\n", True),
-        ("-----BEGIN ENCRYPTED PRIVATE KEY-----\n", True),
-        ("Bag Attributes\n    friendlyName: ann\n-----BEGIN PRIVATE KEY-----\n", True),
-        ("-----BEGIN CERTIFICATE-----\n", False),
-        ("ssh-ed25519 AAAA ann\n", False),
-        ("", False),
+        pytest.param("-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n", True, id="an OpenSSH key"),
+        pytest.param("-----BEGIN RSA PRIVATE KEY-----\r\nAAAA\r\n", True, id="Windows line ends"),
+        pytest.param("-----BEGIN ENCRYPTED PRIVATE KEY-----\n", True, id="an encrypted key"),
+        pytest.param(
+            "Bag Attributes\n    friendlyName: ann\n-----BEGIN PRIVATE KEY-----\n", True, id="attributes before the key"
+        ),
+        pytest.param("-----BEGIN CERTIFICATE-----\n", False, id="a certificate"),
+        pytest.param("ssh-ed25519 AAAA ann\n", False, id="a public key"),
+        pytest.param("", False, id="an empty file"),
     ],
 )
 def test_a_private_key_file_is_recognised_by_its_content(tmp_path: Path, text: str, is_one: bool) -> None:
@@ -142,12 +174,13 @@ def test_a_file_that_ssh_cannot_read_is_named_as_the_cause(tmp_path: Path, encod
     file = tmp_path / "known hosts"
     file.write_text(f"m1 ssh-ed25519 {ED}\r\n", encoding=encoding)
 
-    def hop() -> Hop:
+    def build_hop() -> Hop:
         return Hop(Address.from_ssh("m1", "m1", Ssh(known_hosts_file=file)), Settings("m1", {}, frozenset(), tmp_path))
 
-    assert not hop().known_keys.keys, "both clients must trust the same keys"
-    trouble = host_keys.describe_rejected_key(hop(), "ssh-ed25519", b"ed25519 key")
-    assert (trouble.cause, trouble.compare) == (HostFailureCause.SETTINGS, "")
+    assert not build_hop().known_keys.keys, "both clients must trust the same keys"
+    trouble = host_keys.describe_rejected_key(build_hop(), "ssh-ed25519", b"ed25519 key")
+    assert trouble.cause == HostFailureCause.SETTINGS
+    assert trouble.compare == ""
     assert str(file) in trouble.text
     file.write_text(f"m1 ssh-ed25519 {ED}\r\n")
-    assert hop().known_keys.accepts(b"ed25519 key")
+    assert build_hop().known_keys.accepts(b"ed25519 key")

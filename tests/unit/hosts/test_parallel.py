@@ -37,7 +37,7 @@ class Quiet:
         pass
 
 
-def fleet(*names: str) -> SshHosts:
+def build_hosts(*names: str) -> SshHosts:
     nodes = tuple(Node(name, name, (f"https://{name}:2380",), ()) for name in names)
     plan = RestorePlan("prod", nodes, snapshot=Snapshot("x", Path("x")))
     return connect([Target(plan, RunInputs(run="prod-1"), node) for node in nodes], Claim(7))
@@ -59,15 +59,15 @@ def scripts(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 
 def test_a_command_with_an_unknown_start_is_barred_by_the_next_script(scripts: list[str]) -> None:
-    hosts = fleet("m1", "m2")
+    hosts = build_hosts("m1", "m2")
     assert hosts.act({"m1": [SHOULD_RUN]}, "first", Quiet())["m1"].unknown
     assert "first.0" in scripts[0]
     hosts.wait_idle_and_claim(["m1", "m2"], 1)
     hosts.act({"m1": [SHOULD_RUN]}, "second", Quiet())
     hosts.wait_idle_and_claim(["m1"], 1)
-    barred = [("first.0" in s, "second.0" in s) for s in scripts[1:]]
-    assert sorted(barred[:2]) == [(False, False), (True, False)], "m1 only"
-    assert barred[2:] == [(True, True), (True, True)]
+    barred = [[key for key in ("first.0", "second.0") if key in script] for script in scripts[1:]]
+    assert sorted(barred[:2]) == [[], ["first.0"]], "m1 only"
+    assert barred[2:] == [["first.0", "second.0"]] * 2
 
 
 def test_a_host_whose_thread_is_stuck_is_cut_off_and_hides_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -81,17 +81,19 @@ def test_a_host_whose_thread_is_stuck_is_cut_off_and_hides_nothing(monkeypatch: 
 
     monkeypatch.setattr(remote_command, "ask", ask)
     monkeypatch.setattr(Link, "drop", lambda self: cut.set())
-    hosts = fleet("m1", "m2")
+    hosts = build_hosts("m1", "m2")
     try:
         answers = hosts.ask({"m1": [SHOULD_RUN], "m2": [SHOULD_RUN]})
     finally:
         free.set()
-    assert (answers["m1"][0].unknown, answers["m2"][0].ok, cut.is_set()) == (True, True, True)
+    assert answers["m1"][0].unknown is True
+    assert answers["m2"][0].ok is True
+    assert cut.is_set() is True
     golden(answers["m1"][0].err)
 
 
 def test_nothing_to_do_needs_no_connection() -> None:
-    hosts = fleet("m1")
+    hosts = build_hosts("m1")
     assert hosts.ask({"m1": []}) == {"m1": ()}
     assert hosts.act({"m1": []}, "k", Quiet()) == {"m1": Result(0)}
     hosts.close()
@@ -99,7 +101,7 @@ def test_nothing_to_do_needs_no_connection() -> None:
 
 def test_a_key_that_names_no_file_is_the_callers_error() -> None:
     with pytest.raises(ValueError, match=r"'\.\./k\.0'"):
-        fleet("m1").act({"m1": [SHOULD_RUN]}, "../k", Quiet())
+        build_hosts("m1").act({"m1": [SHOULD_RUN]}, "../k", Quiet())
 
 
 @pytest.mark.parametrize("again", [Retry.LATER, Retry.NEVER])
@@ -163,7 +165,10 @@ def test_a_connection_that_is_reset_while_it_is_made_is_made_again(monkeypatch: 
     assert len(attempts) == 3
 
 
-@pytest.mark.parametrize(("user", "is_reused"), [("root", True), ("ops", False)])
+@pytest.mark.parametrize(
+    ("user", "is_reused"),
+    [pytest.param("root", True, id="the same user"), pytest.param("ops", False, id="another user")],
+)
 def test_a_login_is_handed_over_to_the_same_user_under_any_name(
     monkeypatch: pytest.MonkeyPatch, user: str, is_reused: bool
 ) -> None:

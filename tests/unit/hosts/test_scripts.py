@@ -59,7 +59,7 @@ def host(tmp_path: Path, shell: list[str], monkeypatch: pytest.MonkeyPatch) -> I
 words = st.text(st.characters(blacklist_characters="\0", blacklist_categories=()), max_size=30) | st.binary(
     max_size=30
 ).map(lambda b: os.fsdecode(b.replace(b"\0", b"")))
-argvs = st.lists(words.filter(lambda w: _encodable(w)), max_size=6)
+argvs = st.lists(words.filter(lambda w: _is_encodable(w)), max_size=6)
 
 
 @functools.cache
@@ -67,7 +67,7 @@ def _has_uutils() -> bool:
     return b"uutils" in subprocess.run(["timeout", "--version"], capture_output=True, check=False).stdout
 
 
-def _encodable(word: str) -> bool:
+def _is_encodable(word: str) -> bool:
     """The timeout of uutils refuses words that are not UTF-8. Words from a plan or from a host's answer are."""
     try:
         word.encode(errors="strict" if _has_uutils() else "surrogateescape")
@@ -76,7 +76,7 @@ def _encodable(word: str) -> bool:
     return True
 
 
-def printed(argv: list[str]) -> bytes:
+def build_printf_output(argv: list[str]) -> bytes:
     return b"".join(os.fsencode(w) + b"\0" for w in ["x", *argv])
 
 
@@ -97,7 +97,7 @@ def test_any_words_reach_a_question_unchanged(shell: list[str], argv: list[str])
         timeout=30,
     )
     answers = pieces(nonce, done.stdout, done.stderr)[1:]
-    assert [(o.code, o.body, e.body) for o, e in answers] == [("0", printed(argv), b"")] * 2
+    assert [(o.code, o.body, e.body) for o, e in answers] == [("0", build_printf_output(argv), b"")] * 2
 
 
 @pytest.mark.parametrize("shell", SHELLS, ids=lambda s: Path(s[0]).name)
@@ -118,10 +118,12 @@ def test_each_answer_has_its_own_output_errors_and_code(host: ScriptHost, shell:
     own = b"BusyBox" in subprocess.run([*shell, "-c", "timeout --help 2>&1"], capture_output=True, check=False).stdout
     expired = "143" if own else "124"
     assert [o.code for o, _ in answers] == ["7", "0", "127", expired, "137", "0"]
-    assert (answers[0][0].body, answers[0][1].body) == (b"out", b"err")
+    assert answers[0][0].body == b"out"
+    assert answers[0][1].body == b"err"
     assert answers[1][0].body == b"/dev/null\n"
     mask, locale, path = answers[5][0].body.decode().splitlines()
-    assert (mask, locale) == ("0077", "C")
+    assert mask == "0077"
+    assert locale == "C"
     assert path.endswith(":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
 
 
@@ -180,7 +182,15 @@ def test_nul_and_strange_keys_are_refused() -> None:
     assert remote_script.require_valid_key("StopEtcd.do.3.17.0") == "StopEtcd.do.3.17.0"
 
 
-@pytest.mark.parametrize(("timeout", "seconds"), [(0.2, 1), (1, 1), (1.1, 2), (60.0, 60)])
+@pytest.mark.parametrize(
+    ("timeout", "seconds"),
+    [
+        pytest.param(0.2, 1, id="less than a second"),
+        pytest.param(1, 1, id="exactly a second"),
+        pytest.param(1.1, 2, id="a fraction is rounded up"),
+        pytest.param(60.0, 60, id="a whole float"),
+    ],
+)
 def test_limits_are_whole_seconds_and_never_none(timeout: float, seconds: int) -> None:
     assert remote_script.whole_seconds(timeout) == seconds
 
@@ -192,7 +202,9 @@ def test_limits_are_whole_seconds_and_never_none(timeout: float, seconds: int) -
 @given(argv=argvs)
 def test_any_words_reach_a_command_unchanged(host: ScriptHost, argv: list[str]) -> None:
     code, out, err = host.command(secrets.token_hex(8), "/usr/bin/printf", "%s\\0", "x", *argv)
-    assert (code, out, err) == ("0", printed(argv), b"")
+    assert code == "0"
+    assert out == build_printf_output(argv)
+    assert err == b""
 
 
 def test_a_command_leaves_its_intent_output_and_code(host: ScriptHost) -> None:
@@ -206,17 +218,17 @@ def test_a_command_leaves_its_intent_output_and_code(host: ScriptHost) -> None:
 
 def test_the_intent_is_there_before_the_command_runs(host: ScriptHost) -> None:
     code, out, _ = host.command("k.0", "cat", str(host.dir / "commands" / "k.0.intent"))
-    assert (code, out) == ("0", b'{"key": "k.0"}\n')
+    assert code == "0"
+    assert out == b'{"key": "k.0"}\n'
 
 
 def test_the_same_key_runs_once_and_gives_the_recorded_result(host: ScriptHost) -> None:
     count = host.root / "count"
     for _ in range(3):
-        assert host.command("k.0", "sh", "-c", f"echo x >>{shlex.quote(str(count))}; echo out; exit 5") == (
-            "5",
-            b"out\n",
-            b"",
-        )
+        code, out, err = host.command("k.0", "sh", "-c", f"echo x >>{shlex.quote(str(count))}; echo out; exit 5")
+        assert code == "5"
+        assert out == b"out\n"
+        assert err == b""
     assert count.read_text() == "x\n"
 
 
@@ -297,7 +309,8 @@ def test_a_killed_command_is_lost_and_never_started_again(host: ScriptHost) -> N
 def test_a_daemon_left_behind_does_not_hold_the_flock(host: ScriptHost) -> None:
     code, daemon, _ = host.command("k.0", "sh", "-c", "sleep 120 & echo $!")
     try:
-        assert (code, host.command("k.1", "true")[0]) == ("0", "0")
+        assert code == "0"
+        assert host.command("k.1", "true")[0] == "0"
         assert b"sleep" in Path(f"/proc/{int(daemon)}/cmdline").read_bytes(), "nothing has waited for its end"
     finally:
         os.kill(int(daemon), signal.SIGKILL)
@@ -328,7 +341,8 @@ def test_a_command_that_outlives_its_timeout_is_ended(host: ScriptHost, monkeypa
 
 def test_long_output_stays_on_the_host_and_its_tail_comes_back(host: ScriptHost) -> None:
     code, out, err = host.command("k.0", "sh", "-c", "head -c 20000000 /dev/zero >&2; echo end >&2")
-    assert (code, out) == ("0", b"")
+    assert code == "0"
+    assert out == b""
     assert len(err) == remote_script.TAIL_BYTES + 1
     assert err.endswith(b"\0\0end\n")
     assert (host.dir / "commands" / "k.0.err").stat().st_size == 20_000_004
@@ -358,7 +372,7 @@ def test_an_older_engine_is_refused_and_a_newer_one_takes_over(host: ScriptHost)
     assert host.command("a", "true", epoch=4)[0] == "0", "what it did itself, it may still learn"
 
 
-@pytest.mark.parametrize("content", ["", "rubbish\n"])
+@pytest.mark.parametrize("content", [pytest.param("", id="empty"), pytest.param("rubbish\n", id="not a number")])
 def test_a_damaged_epoch_is_replaced(host: ScriptHost, content: str) -> None:
     (host.dir / "epoch").write_text(content)
     assert host.command("a", "true", epoch=2)[0] == "0"
@@ -368,13 +382,13 @@ def test_a_damaged_epoch_is_replaced(host: ScriptHost, content: str) -> None:
 @pytest.mark.parametrize(
     ("content", "code"),
     [
-        ('{"run": "prod-1", "holder": "me"}\n', "0"),
-        ('{"holder":"me","run":"prod-1"}', "0"),
-        ('{"run": "prod-2", "holder": "her"}\n', "98"),
-        ('{"run": "prod-11"}\n', "98"),
-        ('{"note": "\\"run\\": \\"prod-1\\"", "run": "prod-2"}\n', "98"),
-        ("", "98"),
-        ("rubbish\n", "98"),
+        pytest.param('{"run": "prod-1", "holder": "me"}\n', "0", id="this run"),
+        pytest.param('{"holder":"me","run":"prod-1"}', "0", id="this run in compact JSON"),
+        pytest.param('{"run": "prod-2", "holder": "her"}\n', "98", id="another run"),
+        pytest.param('{"run": "prod-11"}\n', "98", id="a run with a longer name"),
+        pytest.param('{"note": "\\"run\\": \\"prod-1\\"", "run": "prod-2"}\n', "98", id="this run only in a note"),
+        pytest.param("", "98", id="an empty lock"),
+        pytest.param("rubbish\n", "98", id="not JSON"),
     ],
 )
 def test_a_command_runs_only_if_the_host_lock_permits_it(host: ScriptHost, content: str, code: str) -> None:
@@ -502,7 +516,7 @@ class Upload:
         return end(pieces(self.nonce, out, err))
 
 
-def parts(host: ScriptHost) -> list[str]:
+def list_partial_files(host: ScriptHost) -> list[str]:
     return [p.name for p in host.dir.iterdir() if ".part" in p.name]
 
 
@@ -514,12 +528,19 @@ def test_a_file_is_received_proven_and_put_in_its_place(host: ScriptHost) -> Non
     assert b"received" in err
     assert upload.dest.read_bytes() == CONTENT
     assert stat.S_IMODE(upload.dest.stat().st_mode) == 0o640
-    assert parts(host) == []
+    assert list_partial_files(host) == []
     assert host.files("u.0")["rc"] == "0\n"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("lacks", [(), ("perl",), ("perl", "python3")], ids=" and ".join)
+@pytest.mark.parametrize(
+    "lacks",
+    [
+        pytest.param((), id="with perl"),
+        pytest.param(("perl",), id="with only python3"),
+        pytest.param(("perl", "python3"), id="with neither"),
+    ],
+)
 def test_a_large_file_comes_through_a_large_pipe_where_the_host_can(
     host: ScriptHost, tmp_path: Path, lacks: Sequence[str]
 ) -> None:
@@ -533,21 +554,30 @@ def test_a_large_file_comes_through_a_large_pipe_where_the_host_can(
     upload.process.stdin.write(content[:-1])
     holds = fcntl.fcntl(upload.process.stdin, fcntl.F_GETPIPE_SZ)
     code, _, err = upload.finish(content[-1:])
-    assert (code, err.count(b"no such")) == ("0", 0), err
+    assert code == "0", err
+    assert b"no such" not in err
     assert holds == (1 << 16 if len(lacks) == 2 else 1 << 20)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("content", [b"", b"it's $(a) 'plan'\n\n", bytes(range(1, 256))])
+@pytest.mark.parametrize(
+    "content",
+    [
+        pytest.param(b"", id="empty"),
+        pytest.param(b"it's $(a) 'plan'\n\n", id="characters of the shell"),
+        pytest.param(bytes(range(1, 256)), id="every byte but NUL"),
+    ],
+)
 def test_a_small_file_travels_in_the_script_itself(host: ScriptHost, content: bytes) -> None:
     text, dest, nonce = content.decode("utf-8", "surrogateescape"), host.dir / "the file", secrets.token_hex(16)
     for key, sha in (("u.0", "f" * 64), ("u.1", hashlib.sha256(content).hexdigest())):
         words = (nonce, key, "{}", str(dest), len(content), sha, 0o640, "", 30, text)
         code, _, err = end(host.run(nonce, host.guarded().receive(*words)))
-        assert (code, dest.exists()) == (("1", False) if key == "u.0" else ("0", True)), err
+        assert code == ("1" if key == "u.0" else "0"), err
+        assert dest.exists() == (key == "u.1"), err
     assert dest.read_bytes() == content
     assert stat.S_IMODE(dest.stat().st_mode) == 0o640
-    assert parts(host) == []
+    assert list_partial_files(host) == []
 
 
 @pytest.mark.slow
@@ -560,26 +590,26 @@ def test_a_file_that_was_proven_is_read_again_only_when_somebody_touched_it(host
         (tmp_path / tool).chmod(0o755)
     env = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
 
-    def seen() -> str:
+    def read_sha256() -> str:
         argv = ["sh", "-c", scripts.PROVEN, "runbook", str(upload.dest), SHA]
         return subprocess.run(argv, env=env, text=True, capture_output=True, check=False).stdout.split()[0]
 
-    assert seen() == SHA
+    assert read_sha256() == SHA
     assert not hashed.exists(), "it was proven as it came, and nobody has touched it since"
     file = upload.dest
     times = file.stat()
     with file.open("r+b") as out:
         out.write(b"X")
     os.utime(file, ns=(times.st_atime_ns, times.st_mtime_ns))  # as a copy with its times kept, of the same length
-    assert seen() == hashlib.sha256(b"X" + CONTENT[1:]).hexdigest()
+    assert read_sha256() == hashlib.sha256(b"X" + CONTENT[1:]).hexdigest()
     assert hashed.exists()
     other = host.dir / "other"
     other.write_bytes(b"Y" + CONTENT[1:])
     other.replace(file)
-    assert seen() == hashlib.sha256(b"Y" + CONTENT[1:]).hexdigest()
+    assert read_sha256() == hashlib.sha256(b"Y" + CONTENT[1:]).hexdigest()
     Path(f"{file}.proven").unlink()
     file.write_bytes(CONTENT)
-    assert seen() == SHA, "without the note it is hashed"
+    assert read_sha256() == SHA, "without the note it is hashed"
 
 
 def test_a_file_that_is_there_is_not_sent_again(host: ScriptHost) -> None:
@@ -599,7 +629,9 @@ def test_a_wrong_file_of_the_same_size_is_replaced(host: ScriptHost) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("data", [CONTENT[:-1] + b"x", CONTENT + b"x"])
+@pytest.mark.parametrize(
+    "data", [pytest.param(CONTENT[:-1] + b"x", id="a changed byte"), pytest.param(CONTENT + b"x", id="an extra byte")]
+)
 def test_a_damaged_file_is_refused_and_removed(host: ScriptHost, data: bytes) -> None:
     (host.dir / "the file").write_text("old")
     upload = Upload(host, size=len(data))
@@ -608,18 +640,18 @@ def test_a_damaged_file_is_refused_and_removed(host: ScriptHost, data: bytes) ->
     assert hashlib.sha256(CONTENT).hexdigest().encode() in err
     assert hashlib.sha256(data).hexdigest().encode() in err
     assert upload.dest.read_text() == "old"
-    assert parts(host) == []
+    assert list_partial_files(host) == []
     assert Upload(host, size=len(data)).finish(b"")[0] == "1", "the result is found again by its key"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("share", [0, 0.5])
+@pytest.mark.parametrize("share", [pytest.param(0, id="at the start"), pytest.param(0.5, id="half way")])
 def test_a_file_cut_off_leaves_nothing_and_may_be_tried_again(host: ScriptHost, share: float) -> None:
     upload = Upload(host)
     code, _, err = upload.finish(CONTENT[: int(share * len(CONTENT))])
     assert code == "cut", err
     assert not upload.dest.exists()
-    assert parts(host) == []
+    assert list_partial_files(host) == []
     assert "rc" not in host.files("u.0")
     assert Upload(host).finish(CONTENT)[0] == "0"
 
@@ -641,7 +673,7 @@ def test_a_sender_that_falls_silent_is_given_up(host: ScriptHost, monkeypatch: p
     upload.process.stdout.close()
     upload.process.stderr.close()
     assert end(pieces(upload.nonce, out, err))[0] == "cut"
-    assert parts(host) == []
+    assert list_partial_files(host) == []
 
 
 def test_a_file_of_the_host_itself_is_copied(host: ScriptHost) -> None:
@@ -685,7 +717,7 @@ def test_without_openssl_sha256sum_serves(host: ScriptHost, monkeypatch: pytest.
     assert Upload(host).finish(CONTENT)[0] == "0"
 
 
-@pytest.mark.parametrize("elevates", [True, False])
+@pytest.mark.parametrize("elevates", [pytest.param(True, id="with sudo"), pytest.param(False, id="without sudo")])
 def test_the_login_shell_sees_constant_words_only(elevates: bool) -> None:
     for line in (remote_script.shell_command(elevates), remote_script.streaming_shell_command(elevates, 4711)):
         assert "\n" not in line
@@ -697,7 +729,7 @@ LOGIN_SHELLS = [path for name in ("bash", "dash", "zsh", "fish", "tcsh", "busybo
 
 
 @pytest.mark.parametrize("login", LOGIN_SHELLS)
-@pytest.mark.parametrize("stream", [False, True])
+@pytest.mark.parametrize("stream", [pytest.param(False, id="question"), pytest.param(True, id="stream")])
 def test_nothing_of_the_login_environment_is_left_but_path_and_home(login: str, stream: bool) -> None:
     nonce = secrets.token_hex(16)
     listing = "env\n"
@@ -737,7 +769,7 @@ def test_nothing_of_the_login_environment_is_left_but_path_and_home(login: str, 
     assert os.environ["PATH"] in found["PATH"]
 
 
-@pytest.mark.parametrize("parallel", [False, True])
+@pytest.mark.parametrize("parallel", [pytest.param(False, id="in turn"), pytest.param(True, id="in parallel")])
 def test_go_keeps_its_usual_settings_only_for_large_answers_and_for_a_plans_scripts(parallel: bool) -> None:
     def show_settings(name: str, **options: Any) -> Command:
         text = f'echo "{name}: ${{GOMAXPROCS-usual}} ${{GOGC-usual}}"'

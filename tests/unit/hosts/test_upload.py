@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import json
 import os
 import subprocess
 import sys
@@ -62,7 +63,10 @@ def test_answers_come_framed_and_the_end_has_its_code(opened: Opener) -> None:
         assert session.next_frame(60).name == "start"
         session.send_script(b"hello\n")
         frame = session.next_frame(60)
-        assert (frame.name, frame.code, frame.out, frame.err) == ("end", "7", b"hello\n", b"err\n")
+        assert frame.name == "end"
+        assert frame.code == "7"
+        assert frame.out == b"hello\n"
+        assert frame.err == b"err\n"
         with pytest.raises(ExitedEarly) as ended:
             session.next_frame(60)
         assert ended.value.code == 3
@@ -83,12 +87,12 @@ def test_a_file_arrives_whole(
         calls = iter([0, 1])
         splice = os.splice
 
-        def once(*args: int, **flags: int) -> int:
+        def splice_once(*args: int, **flags: int) -> int:
             if next(calls):
                 raise OSError(errno.EINVAL, "no pages here")
             return splice(*args, **flags)
 
-        monkeypatch.setattr(os, "splice", once)
+        monkeypatch.setattr(os, "splice", splice_once)
     if trouble == "small pipe":
         monkeypatch.setattr(ssh_channel, "_F_SETPIPE_SZ", 99999)  # the kernel refuses that command
     reader = "sleep 0.3; cat" if trouble == "slow reader" else "cat"
@@ -122,7 +126,14 @@ def test_a_program_that_takes_nothing_and_one_that_has_ended(opened: Opener, fil
 
 
 @pytest.mark.parametrize(
-    "text", ["echo no >&2; exit 255", "exit 1", "kill -9 $$", "sleep 60", "exec >&- 2>&-; sleep 1"]
+    "text",
+    [
+        pytest.param("echo no >&2; exit 255", id="ssh fails"),
+        pytest.param("exit 1", id="exits silently"),
+        pytest.param("kill -9 $$", id="is killed"),
+        pytest.param("sleep 60", id="hangs"),
+        pytest.param("exec >&- 2>&-; sleep 1", id="closes its output"),
+    ],
 )
 def test_a_session_that_never_began_is_reported_as_not_started(opened: Opener, text: str) -> None:
     with opened(text) as session:
@@ -142,9 +153,9 @@ def test_a_missing_ssh_program_is_reported_as_not_started(link: Link) -> None:
 @pytest.mark.parametrize(
     ("said", "again"),
     [
-        ("Connection refused", Retry.LATER),
-        ("Host key verification failed.", Retry.NEVER),
-        ("root@m1: Permission denied (publickey).", Retry.NEVER),
+        pytest.param("Connection refused", Retry.LATER, id="connection refused"),
+        pytest.param("Host key verification failed.", Retry.NEVER, id="host key rejected"),
+        pytest.param("root@m1: Permission denied (publickey).", Retry.NEVER, id="login refused"),
     ],
 )
 def test_a_failed_session_is_retried_unless_the_login_was_refused(opened: Opener, said: str, again: Retry) -> None:
@@ -185,7 +196,7 @@ def test_the_upload_process_has_its_own_session_so_that_ctrl_c_does_not_reach_it
         assert int(shown.stdout) == session._channel.process.pid
 
 
-def delivery(link: Link, file: Path) -> Delivery:
+def build_delivery(link: Link, file: Path) -> Delivery:
     return Delivery(
         target=link.address,
         dest="/x",
@@ -203,15 +214,23 @@ def delivery(link: Link, file: Path) -> Delivery:
 
 def test_why_a_host_was_not_reached_comes_back_from_the_upload_process(file: Path, tmp_path: Path) -> None:
     link = Link(Address("m1", "127.0.0.1", port=1, connect_timeout=0.5, known_hosts_file=str(tmp_path / "known")))
-    what = delivery(link, file)
+    what = build_delivery(link, file)
     answer = answer_for_failure(deliver_in_subprocess(link, what, threading.Event()))
     assert answer.verdict is ProbeVerdict.UNKNOWN
     assert [reason.code for reason in answer.reasons] == [HostFailureCause.KEY_UNKNOWN]
 
 
+def build_progress_line(*, sent: int, size: int, resumed_from: int = 0) -> str:
+    return json.dumps([sent, size, resumed_from])
+
+
+def build_result_line(*, code: int) -> str:
+    return json.dumps({"code": code, "out": "", "err": "", "seconds": 1.0, "trouble": None})
+
+
 SENDER = """#!/bin/sh
 read -r task
-echo '[5, 10, 0]'
+echo '{progress}'
 until [ -e {go} ]; do sleep 0.05; done
 {last}
 """
@@ -220,22 +239,21 @@ until [ -e {go} ]; do sleep 0.05; done
 @pytest.mark.parametrize(
     ("last", "known"),
     [
-        ("""echo '{"code": 0, "out": "", "err": "", "seconds": 1.0, "trouble": null}'""", True),
-        ("printf '[6, 1'", False),
-        ("exit 1", False),
+        pytest.param(f"echo '{build_result_line(code=0)}'", True, id="result"),
+        pytest.param("printf '[6, 1'", False, id="cut off"),
+        pytest.param("exit 1", False, id="killed"),
     ],
-    ids=["result", "cut off", "killed"],
 )
 def test_the_upload_process_tells_how_far_it_is(
     link: Link, file: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, last: str, known: bool
 ) -> None:
     program = tmp_path / "python"
-    program.write_text(SENDER.replace("{go}", str(tmp_path / "go")).replace("{last}", last))
+    program.write_text(SENDER.format(progress=build_progress_line(sent=5, size=10), go=tmp_path / "go", last=last))
     program.chmod(0o700)
     monkeypatch.setattr(sys, "executable", str(program))
     results: list[Result] = []
     sending = threading.Thread(
-        target=lambda: results.append(deliver_in_subprocess(link, delivery(link, file), threading.Event()))
+        target=lambda: results.append(deliver_in_subprocess(link, build_delivery(link, file), threading.Event()))
     )
     sending.start()
     until = time.monotonic() + scale_seconds(10)
