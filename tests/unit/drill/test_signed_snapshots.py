@@ -22,12 +22,12 @@ from tests.support.store import SAMPLE
 pytestmark = pytest.mark.slow
 
 
-def public(signed: Signed) -> list[str]:
+def read_public_keys(signed: Signed) -> list[str]:
     return [(signed.folder / "key.pub").read_text().strip()]
 
 
 def test_a_newer_snapshot_without_a_signature_is_refused(drills: Drills) -> None:
-    required = {"require": "signed", "signedBy": public(Signed(drills.home))}
+    required = {"require": "signed", "signedBy": read_public_keys(Signed(drills.home))}
     plan = make_backup_plan(drills.home, name="prod", store={"url": drills.shelf.url}, sign="key", encrypt={})
     drills.type("snapshot", "push", SAMPLE, plan.file)
     newest = f"{drills.shelf.url}?latest=verified"
@@ -45,15 +45,15 @@ def test_a_newer_snapshot_without_a_signature_is_refused(drills: Drills) -> None
 def test_the_signature_binds_the_key_the_content_and_the_time(drills: Drills) -> None:
     ours, theirs = Signed(drills.home / "ours"), Signed(drills.home / "theirs")
     sidecar = with_signature(drills.shelf.put(), ours.key)
-    assert is_signed(replace(sidecar, verified=""), [*public(theirs), *public(ours)])
-    assert not is_signed(sidecar, public(theirs))
+    assert is_signed(replace(sidecar, verified=""), [*read_public_keys(theirs), *read_public_keys(ours)])
+    assert not is_signed(sidecar, read_public_keys(theirs))
     for field in ("sha256", "at", "name", "cluster", "signature"):
         change: dict[str, Any] = {field: "other"}
-        assert not is_signed(replace(sidecar, **change), public(ours))
+        assert not is_signed(replace(sidecar, **change), read_public_keys(ours))
 
 
 def test_a_requirement_is_never_ignored(drills: Drills) -> None:
-    keys, store = public(Signed(drills.home)), {"from": "s3://backups/prod?latest=verified"}
+    keys, store = read_public_keys(Signed(drills.home)), {"from": "s3://backups/prod?latest=verified"}
     both = {"require": "signed", "signedBy": keys}
     for snapshot in ({**store, "require": "signed"}, {**store, "signedBy": keys}, {"from": "etcd.db", **both}):
         with pytest.raises(PlanErrors):

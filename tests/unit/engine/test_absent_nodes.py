@@ -34,7 +34,7 @@ def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     everywhere(monkeypatch, "runbook.operate.consent.checking.inspect", lambda *_args, **_kwargs: [])
 
 
-def silenced(part: float) -> Simulation:
+def require_silenced_run(part: float) -> Simulation:
     """A run in which m3 fell silent at that part of its moments."""
     total = count_moments()
     for index in range(int(total * part), total):
@@ -45,7 +45,7 @@ def silenced(part: float) -> Simulation:
     raise AssertionError("it never fell silent")
 
 
-def lineages(simulation: Simulation) -> list[str | None]:
+def list_lineages(simulation: Simulation) -> list[str | None]:
     return [host.lineage() for host in simulation.world.hosts.values()]
 
 
@@ -54,7 +54,7 @@ def test_a_node_that_is_absent_from_the_start_catches_up_when_it_returns() -> No
     assert simulation.session("forward", silent=GONE, without=GONE) == "complete"
     assert list(replay(simulation.lines).absent) == GONE
     before = simulation.world.hosts["m3"].tree()
-    assert lineages(simulation)[2] == "old m3"
+    assert list_lineages(simulation)[2] == "old m3"
     assert "m3: " in simulation.session("forward", silent=GONE)
     assert simulation.error
     assert simulation.error.reference == "absent-node-silent"
@@ -65,9 +65,9 @@ def test_a_node_that_is_absent_from_the_start_catches_up_when_it_returns() -> No
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("part", [0.1, 0.25, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95])
+@pytest.mark.parametrize("part", [0.1, 0.25, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95], ids="silent at {:.0%}".format)
 def test_half_way_and_forward(part: float) -> None:
-    simulation = silenced(part)
+    simulation = require_silenced_run(part)
     assert simulation.state != "complete"
     assert simulation.session("forward", silent=GONE, without=GONE) == "complete"
     assert simulation.session("forward") == "complete"
@@ -76,9 +76,9 @@ def test_half_way_and_forward(part: float) -> None:
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("part", [0.1, 0.25, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9])
+@pytest.mark.parametrize("part", [0.1, 0.25, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9], ids="silent at {:.0%}".format)
 def test_half_way_and_backward(part: float) -> None:
-    simulation = silenced(part)
+    simulation = require_silenced_run(part)
     assert simulation.session("backward", silent=GONE, without=GONE) == "rolled-back"
     assert simulation.session("backward") == "rolled-back"
     assert not replay(simulation.lines).absent
@@ -86,28 +86,27 @@ def test_half_way_and_backward(part: float) -> None:
 
 
 def test_an_absent_node_does_not_escape_the_guard_of_an_undo(monkeypatch: pytest.MonkeyPatch) -> None:
-    def objects(step, n):
+    def guard_undo(step, n):
         return step.undone(n) if n.name in GONE and step.phase is Phase.PREPARE else EMPTY_PROBE
 
-    simulation = silenced(0.5)
+    simulation = require_silenced_run(0.5)
     with monkeypatch.context() as guarded:
-        guarded.setattr(Step, "may_undo", objects)
+        guarded.setattr(Step, "may_undo", guard_undo)
         guarded.setattr(Step, "stays_with_guarded_step", True)
         simulation.session("backward", without=GONE)
         assert simulation.error
-        assert (simulation.error.reference, replay(simulation.lines).absent) == ("undo-unsafe", {})
+        assert simulation.error.reference == "undo-unsafe"
+        assert replay(simulation.lines).absent == {}
         assert simulation.session("backward", silent=GONE, without=GONE) == "rolled-back"
         simulation.session("backward")
-        assert (simulation.error.reference, list(replay(simulation.lines).absent)) == (
-            "absent-node-not-caught-up",
-            GONE,
-        )
+        assert simulation.error.reference == "absent-node-not-caught-up"
+        assert list(replay(simulation.lines).absent) == GONE
     assert simulation.session("backward") == "rolled-back"
     assert not simulation.faults(restored=False)
 
 
 def test_a_complete_run_can_be_rolled_back_while_a_node_is_still_absent() -> None:
-    simulation = silenced(0.6)
+    simulation = require_silenced_run(0.6)
     simulation.session("forward", silent=GONE, without=GONE)
     assert simulation.session("backward", silent=GONE) == "rolled-back"
     assert list(replay(simulation.lines).absent) == GONE
@@ -125,9 +124,9 @@ def test_a_node_that_was_taken_back_alone_is_not_called_untouched() -> None:
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("step", range(7, 130, 17))
+@pytest.mark.parametrize("step", range(7, 130, 17), ids="killed at moment {}".format)
 def test_the_engine_dies_while_it_pays(step: int) -> None:
-    simulation = silenced(0.55)
+    simulation = require_silenced_run(0.55)
     simulation.session("forward", silent=GONE, without=GONE)
     ended = simulation.session("forward", FaultInjector(step, "engine"))
     assert ended in ("killed", "complete")
@@ -138,7 +137,7 @@ def test_the_engine_dies_while_it_pays(step: int) -> None:
 
 def test_preparing_is_not_tidied_up_while_an_absent_node_still_holds_something() -> None:
     """It would keep its lock for ever: every later run would end with 6, and nothing that one may type would help."""
-    simulation = silenced(0.25)
+    simulation = require_silenced_run(0.25)
     assert replay(simulation.lines).halted_from == "preparing"
     assert simulation.world.hosts["m3"].exists(HOST_LOCK_PATH)
     assert simulation.session("backward", silent=GONE, without=GONE) == "rolled-back"
@@ -159,9 +158,9 @@ def test_preparing_is_not_tidied_up_while_an_absent_node_still_holds_something()
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("step", range(0, 70, 9))
+@pytest.mark.parametrize("step", range(0, 70, 9), ids="killed at moment {}".format)
 def test_the_engine_dies_while_an_absent_node_gives_its_preparation_back(step: int) -> None:
-    simulation = silenced(0.25)
+    simulation = require_silenced_run(0.25)
     simulation.session("backward", silent=GONE, without=GONE)
     assert simulation.session("backward", FaultInjector(step, "engine")) in ("killed", "rolled-back")
     assert simulation.session("backward") == "rolled-back"
@@ -227,7 +226,7 @@ def found(monkeypatch: pytest.MonkeyPatch) -> Found:
     return findings
 
 
-def no(host: str, severity: Severity = Severity.BLOCKS) -> Finding:
+def build_finding(host: str, severity: Severity = Severity.BLOCKS) -> Finding:
     return Finding("EtcdVersion", host, severity, "etcd 3.6 there, 3.5 elsewhere", "install the same")
 
 
@@ -235,7 +234,7 @@ def test_a_returning_node_is_left_untouched_if_a_preflight_check_blocks(found: F
     simulation = Simulation(plan())
     simulation.session("forward", silent=GONE, without=GONE)
     before = {name: host.tree() for name, host in simulation.world.hosts.items()}
-    found["preflight"].append(no("m3"))
+    found["preflight"].append(build_finding("m3"))
     assert simulation.session("forward").startswith("Halted: m3 ")
     assert "✗ m3: etcd 3.6 there, 3.5 elsewhere\n      do: install the same" in str(simulation.error)
     assert simulation.error
@@ -252,7 +251,7 @@ def test_a_returning_node_is_left_untouched_if_a_preflight_check_blocks(found: F
 def test_what_is_found_on_the_others_does_not_keep_a_node_that_is_back(found: Found) -> None:
     simulation = Simulation(plan())
     simulation.session("forward", silent=GONE, without=GONE)
-    found["preflight"] += [no("m1"), no("m3", Severity.WARNS)]
+    found["preflight"] += [build_finding("m1"), build_finding("m3", Severity.WARNS)]
     assert simulation.session("forward") == "complete"
     assert not replay(simulation.lines).absent
 
@@ -262,7 +261,7 @@ def test_a_node_that_is_back_waits_while_another_run_has_a_host(found: Found) ->
     simulation = Simulation(plan())
     simulation.session("forward", silent=GONE, without=GONE)
     before = simulation.world.hosts["m3"].tree()
-    found["preflight"].append(no("m1", Severity.LOCKED_BY_OTHER_RUN))
+    found["preflight"].append(build_finding("m1", Severity.LOCKED_BY_OTHER_RUN))
     assert simulation.session("forward").startswith("HostLocked: ")
     assert simulation.world.hosts["m3"].tree() == before
 
@@ -270,13 +269,13 @@ def test_a_node_that_is_back_waits_while_another_run_has_a_host(found: Found) ->
 def test_a_returning_node_is_not_caught_up_until_its_verification_passes(found: Found) -> None:
     simulation = Simulation(plan())
     simulation.session("forward", silent=GONE, without=GONE)
-    found["verify"].append(no("m3"))
+    found["verify"].append(build_finding("m3"))
     for _ in range(2):
         assert simulation.session("forward").startswith("Halted: m3 ")
         assert simulation.error
         assert simulation.error.reference == "absent-node-not-caught-up"
         golden(simulation.error.meaning)
-        assert lineages(simulation)[2] == lineages(simulation)[0]
+        assert list_lineages(simulation)[2] == list_lineages(simulation)[0]
         assert not any(host.exists(HOST_LOCK_PATH) for host in simulation.world.hosts.values())
     found["verify"].clear()
     assert simulation.session("forward") == "complete"
@@ -287,7 +286,7 @@ def test_a_returning_node_is_not_caught_up_until_its_verification_passes(found: 
 def test_a_node_that_was_asked_when_the_run_began_is_not_asked_again_half_way(
     found: Found, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    simulation = silenced(0.55)
+    simulation = require_silenced_run(0.55)
     simulation.session("forward", silent=GONE, without=GONE)
     asked: list[str] = []
 

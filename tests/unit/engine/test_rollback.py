@@ -50,28 +50,28 @@ def test_discarded_writes_are_saved_on_the_first_node(simulation: Simulation) ->
     assert simulation.after_finish() == []
 
 
-def swapped(simulation: Simulation) -> FakeHost:
-    """An engine killed when the swap was done everywhere; the second host."""
+def kill_at(simulation: Simulation, way: str, **wanted: object) -> str:
+    """Run a session, kill its engine as soon as the journal's last line has all this, and return how it ended."""
 
     class Cut(FaultInjector):
         def pass_moment(self, host: FakeHost | None = None) -> bool:
             last = simulation.lines[-1] if simulation.lines else {}
-            if last.get("step") == "SwapData" and last.get("to") == "DONE":
+            if wanted.items() <= last.items():
                 self.at = self.count
             return super().pass_moment(host)
 
-    assert simulation.session("forward", Cut()) == "killed"
-    return simulation.world.hosts["m2"]
+    return simulation.session(way, Cut())
 
 
 def test_nothing_is_saved_where_no_api_server_was_started(simulation: Simulation) -> None:
-    swapped(simulation)
+    assert kill_at(simulation, "forward", step="SwapData", to="DONE") == "killed"
     assert simulation.session("backward") == "rolled-back"
     assert not any(host.exists(f"{RUN_DIR}/discarded.db") for host in simulation.world.hosts.values())
 
 
 def test_a_rollback_halts_if_the_old_data_is_missing(simulation: Simulation) -> None:
-    m2 = swapped(simulation)
+    assert kill_at(simulation, "forward", step="SwapData", to="DONE") == "killed"
+    m2 = simulation.world.hosts["m2"]
     old = f"{DATA}/.{RUN}.old/member"
     before = {name: dict(tree) for name, tree in simulation.tree().items()}
     for path in [node for node in m2.nodes if node == old or node.startswith(f"{old}/")]:
@@ -90,7 +90,8 @@ def test_a_rollback_halts_if_the_old_data_is_missing(simulation: Simulation) -> 
 
 def test_a_later_runs_data_on_one_host_is_told_before_lost_data_on_another(simulation: Simulation) -> None:
     """That stays a refusal: nothing that anybody types here may touch the later run's data."""
-    m2 = swapped(simulation)
+    assert kill_at(simulation, "forward", step="SwapData", to="DONE") == "killed"
+    m2 = simulation.world.hosts["m2"]
     old = f"{DATA}/.{RUN}.old/member"
     for path in [node for node in m2.nodes if node == old or node.startswith(f"{old}/")]:
         del m2.nodes[path]
@@ -101,16 +102,16 @@ def test_a_later_runs_data_on_one_host_is_told_before_lost_data_on_another(simul
     assert not simulation.error.by_hand
 
 
-def busy(argv: list[str], out: list[str], err: list[str]) -> Step:
-    """A rename that is refused."""
+def refuse_rename(argv: list[str], out: list[str], err: list[str]) -> Step:
     yield from ()
     err.append("mv: Device or resource busy\n")
     return 1
 
 
 def test_a_stuck_rollback_prints_the_commands_for_a_manual_rollback(simulation: Simulation) -> None:
-    m2 = swapped(simulation)
-    m2.own_programs["mv"] = m2.programs["mv"] = busy
+    assert kill_at(simulation, "forward", step="SwapData", to="DONE") == "killed"
+    m2 = simulation.world.hosts["m2"]
+    m2.own_programs["mv"] = m2.programs["mv"] = refuse_rename
     assert simulation.session("backward").startswith("Halted: ")
     assert simulation.error
     assert simulation.error.reference == "rollback-stuck"
@@ -138,7 +139,7 @@ def test_authentication_in_the_snapshot_is_named() -> None:
             assert "--user=root auth disable" in message
 
 
-def deciding(simulation: Simulation, *, keep: bool | None = None) -> str:
+def roll_back_with_one_log(simulation: Simulation, *, keep: bool | None = None) -> str:
     """A rollback of a complete run while only m1's log can be read; what it came to. ``keep`` uncertain entries?"""
     simulation.world.logs_lost |= {"m2", "m3"}
     engine = simulation.engine(options=GenerationOptions(keep_uncertain=keep))
@@ -149,7 +150,7 @@ def deciding(simulation: Simulation, *, keep: bool | None = None) -> str:
     return simulation.state
 
 
-def cut(simulation: Simulation) -> int:
+def read_last_kept_entry(simulation: Simulation) -> int:
     """The last entry of the old data that came back."""
     return int(replay(simulation.lines).generation.wal_cut["index"])
 
@@ -157,46 +158,44 @@ def cut(simulation: Simulation) -> int:
 def test_a_rollback_asks_about_log_entries_that_may_not_have_been_committed(simulation: Simulation) -> None:
     assert simulation.session("forward") == "complete"
     simulation.world.committed, simulation.world.applied = ENTRIES - 5, ENTRIES - 3
-    assert deciding(simulation) == "complete"
+    assert roll_back_with_one_log(simulation) == "complete"
     assert isinstance(simulation.error, Refused)
     text = str(simulation.error)
     assert re.search(rf" {ENTRIES - 2} \w+ {ENTRIES}\b", text)
-    assert [f" {number}: put /k/{number}" in text for number in range(ENTRIES - 3, ENTRIES + 1)] == [
-        False,
-        True,
-        True,
-        True,
-    ]
+    listed = [number for number in range(ENTRIES - 3, ENTRIES + 1) if f" {number}: put /k/{number}" in text]
+    assert listed == [ENTRIES - 2, ENTRIES - 1, ENTRIES]
 
 
-@pytest.mark.parametrize(("keep", "last"), [(True, ENTRIES), (False, ENTRIES - 3)])
+@pytest.mark.parametrize(
+    ("keep", "last"), [pytest.param(True, ENTRIES, id="kept"), pytest.param(False, ENTRIES - 3, id="dropped")]
+)
 def test_uncertain_log_entries_are_kept_or_dropped_as_the_user_decides(
     simulation: Simulation, keep: bool, last: int
 ) -> None:
     """What the database has applied was committed, even where the log does not say so: it is never dropped."""
     assert simulation.session("forward") == "complete"
     simulation.world.committed, simulation.world.applied = ENTRIES - 5, ENTRIES - 3
-    assert deciding(simulation, keep=keep) == "rolled-back"
-    assert cut(simulation) == last
+    assert roll_back_with_one_log(simulation, keep=keep) == "rolled-back"
+    assert read_last_kept_entry(simulation) == last
     assert simulation.faults(restored=False) == []
 
 
 def test_a_rollback_asks_about_entries_that_only_the_lost_logs_may_have_had(simulation: Simulation) -> None:
     """The one log that is left may end before entries that the other two acknowledged."""
     assert simulation.session("forward") == "complete"
-    assert deciding(simulation) == "complete"
+    assert roll_back_with_one_log(simulation) == "complete"
     assert isinstance(simulation.error, Refused)
     assert "m2: " in str(simulation.error)
     assert "m3: " in str(simulation.error)
-    assert deciding(simulation, keep=False) == "rolled-back"
-    assert cut(simulation) == ENTRIES
+    assert roll_back_with_one_log(simulation, keep=False) == "rolled-back"
+    assert read_last_kept_entry(simulation) == ENTRIES
 
 
 def test_entries_that_the_database_has_are_kept_in_any_case(simulation: Simulation) -> None:
     assert simulation.session("forward") == "complete"
     simulation.world.committed = ENTRIES - 5
-    assert deciding(simulation, keep=False) == "rolled-back"
-    assert cut(simulation) == ENTRIES
+    assert roll_back_with_one_log(simulation, keep=False) == "rolled-back"
+    assert read_last_kept_entry(simulation) == ENTRIES
 
 
 def test_the_host_that_makes_the_snapshot_is_left_out(simulation: Simulation) -> None:
@@ -238,22 +237,10 @@ def test_a_host_that_is_silent_while_the_logs_are_read_is_waited_for(simulation:
     assert ended.startswith("Halted"), ended
     assert not replay(simulation.lines).generation.source_host
     assert simulation.session("backward") == "rolled-back"
-    assert cut(simulation) == ENTRIES
+    assert read_last_kept_entry(simulation) == ENTRIES
 
 
-def killed_at(simulation: Simulation, way: str, **wanted: object) -> None:
-    """A session of which the engine is killed as soon as the journal's last line has all this."""
-
-    class Cut(FaultInjector):
-        def pass_moment(self, host: FakeHost | None = None) -> bool:
-            if wanted.items() <= simulation.lines[-1].items():
-                self.at = self.count
-            return super().pass_moment(host)
-
-    assert simulation.session(way, Cut()) == "killed"
-
-
-def another_run_restores(simulation: Simulation) -> None:
+def restore_in_another_run(simulation: Simulation) -> None:
     """Another run has put other data in place on all hosts, and has ended."""
     for host in simulation.world.hosts.values():
         host.nodes[f"{DATA}/member"] = replace(host.nodes[f"{DATA}/member"], inode=10**9)
@@ -261,16 +248,16 @@ def another_run_restores(simulation: Simulation) -> None:
 
 def test_a_rollback_that_died_before_its_locks_leaves_a_later_runs_data(simulation: Simulation) -> None:
     assert simulation.session("forward") == "complete"
-    killed_at(simulation, "backward", back_to=OLD_DATA)
+    assert kill_at(simulation, "backward", back_to=OLD_DATA) == "killed"
     assert not any(host.exists(HOST_LOCK_PATH) for host in simulation.world.hosts.values()), "any other run may begin"
-    another_run_restores(simulation)
+    restore_in_another_run(simulation)
     assert simulation.session("backward").startswith("Refused")
     assert simulation.state == "complete"
 
 
 def test_finish_after_a_later_restore_advises_neither_repair_nor_rollback(simulation: Simulation) -> None:
     assert simulation.session("forward") == "complete"
-    another_run_restores(simulation)
+    restore_in_another_run(simulation)
     assert simulation.session("finish").startswith("Halted")
     commands = [step.command for step in simulation.error.next]
     assert [command.split()[-1] for command in commands] == ["runs", "--accept"]
@@ -278,8 +265,8 @@ def test_finish_after_a_later_restore_advises_neither_repair_nor_rollback(simula
 
 def test_a_rollback_whose_locks_were_removed_leaves_a_later_runs_data(simulation: Simulation) -> None:
     assert simulation.session("forward") == "complete"
-    killed_at(simulation, "backward", step="RestoreAside", to="DONE")
-    another_run_restores(simulation)
+    assert kill_at(simulation, "backward", step="RestoreAside", to="DONE") == "killed"
+    restore_in_another_run(simulation)
     assert simulation.session("backward").startswith("Halted")
     assert all(host.pods == set(COMPONENTS) for host in simulation.world.hosts.values()), "nothing was stopped"
     assert simulation.session("restored") == "complete"
@@ -333,7 +320,7 @@ def test_a_rollback_that_was_undone_does_not_stand_for_the_next(simulation: Simu
 
     simulation.world.etcdctl["snapshot save"] = save
     assert simulation.session("forward") == "complete"
-    killed_at(simulation, "backward", step="StopEtcd", to="DONE")
+    assert kill_at(simulation, "backward", step="StopEtcd", to="DONE") == "killed"
     assert simulation.session("restored") == "complete"
     left = [path for path in simulation.world.hosts["m1"].nodes if "discard" in path]
     assert not left, "the data is in use again, and its snapshot has every Secret"
@@ -347,7 +334,7 @@ def test_the_snapshot_of_data_that_etcd_does_not_serve_again_is_kept(
 ) -> None:
     """It may be the only good copy of all writes since the restore."""
     assert simulation.session("forward") == "complete"
-    killed_at(simulation, "backward", step="StopEtcd", to="DONE")
+    assert kill_at(simulation, "backward", step="StopEtcd", to="DONE") == "killed"
     saved = simulation.world.hosts["m1"].read(f"{RUN_DIR}/discarded.db")
     assert saved
     monkeypatch.setattr(simulation.world, "answers", lambda _: False)
@@ -359,7 +346,7 @@ def test_the_snapshot_of_data_that_etcd_does_not_serve_again_is_kept(
 def test_no_rollback_is_undone_without_the_data_that_it_set_aside(simulation: Simulation) -> None:
     """Else one host would be stuck with the old data while the others have the restored data in place."""
     assert simulation.session("forward") == "complete"
-    killed_at(simulation, "backward", step="SwapData", to="DONE")
+    assert kill_at(simulation, "backward", step="SwapData", to="DONE") == "killed"
     m2 = simulation.world.hosts["m2"]
     aside = f"{DATA}/.{RUN}.back-1.old/member"
     for path in [node for node in m2.nodes if node == aside or node.startswith(f"{aside}/")]:

@@ -22,7 +22,7 @@ STORE = {"url": "s3://backups/all"}
 STRANGER = Ed25519PrivateKey.generate()
 
 
-def rows(drills: Drills, signed: Signed, *words: object, code: int = 3) -> Json:
+def read_rows(drills: Drills, signed: Signed, *words: object, code: int) -> Json:
     words = (*(words or [signed.folder]), "--allowed-signers", signed.allowed, "--exit-code")
     return {row["cluster"]: row for row in drills.json("fleet", "report", *words, code=code)["clusters"]}
 
@@ -36,9 +36,8 @@ def test_each_state_with_the_worst_first(drills: Drills, signed: Signed) -> None
     write_statement(signed.folder, signed.key, "slow", 1, result="WARNED", missed_targets=["rto"])
     clusters = [{"name": name, "labels": {"is": name}} for name in ("good", "old", "bad", "slow", "new")]
     file = inventory(drills.home, [*clusters, {"name": "low", "level": "api"}], store=STORE)
-    assert [
-        (name, r["state"], r["overdue"], bool(r["last_proven"])) for name, r in rows(drills, signed, file).items()
-    ] == [
+    found = read_rows(drills, signed, file, code=3)
+    assert [(name, row["state"], row["overdue"], bool(row["last_proven"])) for name, row in found.items()] == [
         ("bad", "failed", True, True),
         ("slow", "missed-target", True, True),
         ("low", "never", True, False),
@@ -46,7 +45,7 @@ def test_each_state_with_the_worst_first(drills: Drills, signed: Signed) -> None
         ("old", "overdue", True, True),
         ("good", "proven", False, True),
     ]
-    assert list(rows(drills, signed, file, "-l", "is=old", "--max-age=51h", code=0)) == ["old"]
+    assert list(read_rows(drills, signed, file, "-l", "is=old", "--max-age=51h", code=0)) == ["old"]
 
 
 def test_no_forgery_is_proven_even_after_its_key_was_accepted(drills: Drills, signed: Signed) -> None:
@@ -68,7 +67,7 @@ def test_no_forgery_is_proven_even_after_its_key_was_accepted(drills: Drills, si
         target = write_statement(folder, key, name, 1)
         for suffix in ("", ".sig"):
             shutil.copy(f"{source}{suffix}", f"{target}{suffix}")
-    found = rows(drills, signed)
+    found = read_rows(drills, signed, code=3)
     assert found.pop("a")["state"] == "proven"
     assert [row["state"] for row in found.values()] == ["untrusted"] * 9
     assert {name: row["last_proven"]["file"] for name, row in found.items() if not row["overdue"]} == {
@@ -76,12 +75,15 @@ def test_no_forgery_is_proven_even_after_its_key_was_accepted(drills: Drills, si
     }
 
 
-@pytest.mark.parametrize("limit", ['namespaces="git"', 'valid-before="20200101"'])
+@pytest.mark.parametrize(
+    "limit",
+    [pytest.param('namespaces="git"', id="another namespace"), pytest.param('valid-before="20200101"', id="expired")],
+)
 def test_the_limits_of_an_allowed_key_hold(drills: Drills, signed: Signed, limit: str) -> None:
     signed.allowed.write_text(signed.allowed.read_text().replace(" ", f" {limit} ", 1))
     for name in "ab":
         write_statement(signed.folder, signed.key, name, 1)
-    assert [row["state"] for row in rows(drills, signed).values()] == ["untrusted"] * 2
+    assert [row["state"] for row in read_rows(drills, signed, code=3).values()] == ["untrusted"] * 2
 
 
 def test_without_ssh_keygen_no_changed_bit_of_a_signature_passes(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -93,14 +95,16 @@ def test_without_ssh_keygen_no_changed_bit_of_a_signature_passes(monkeypatch: py
 
 
 def test_nothing_is_proven_without_evidence_or_without_keys(drills: Drills, signed: Signed) -> None:
-    assert rows(drills, signed) == {}
+    assert read_rows(drills, signed, code=3) == {}
     write_statement(signed.folder, signed.key, "a", 1)
     renamed = signed.write()
     report = drills.json("fleet", "report", signed.folder)
-    assert [(row["state"], row["last_proven"]) for row in report["clusters"]] == [("unchecked", None)]
+    (row,) = report["clusters"]
+    assert row["state"] == "unchecked"
+    assert row["last_proven"] is None
     assert report["ignored"] == [renamed.name]
     signed.allowed.write_text("")
-    assert rows(drills, signed)["a"]["state"] == "untrusted"
+    assert read_rows(drills, signed, code=3)["a"]["state"] == "untrusted"
     assert drills.json("fleet", "report", (drills.home / "none").as_uri(), code=8)["reference"] == "store-failed"
 
 
@@ -109,8 +113,9 @@ def test_the_trend_compares_proofs_of_one_level_within_a_week(drills: Drills, si
         write_statement(signed.folder, signed.key, "a", hours, rto_seconds=rto)
     write_statement(signed.folder, signed.key, "a", 150, level="api")
     write_statement(signed.folder, STRANGER, "a", 160)
-    trend = rows(drills, signed, code=0)["a"]["trend"]
-    assert (trend["rto_seconds"], trend["rpo_seconds"]) == (3, 0)
+    trend = read_rows(drills, signed, code=0)["a"]["trend"]
+    assert trend["rto_seconds"] == 3
+    assert trend["rpo_seconds"] == 0
 
 
 def test_a_file_name_stays_text_on_the_page(drills: Drills, signed: Signed) -> None:

@@ -38,10 +38,14 @@ def replay_repair(entry, *lines):
 def test_a_repair_keeps_the_data_of_a_member_that_may_have_more_than_the_cluster(entry, lines, reasons):
     keeps = only_copies.list_keeps(replay_repair(entry, *lines))
     assert [keep.reason for keep in keeps] == reasons
-    assert all((keep.host, keep.name) == ("m3", f".{RUN}.1.old") for keep in keeps)
+    for keep in keeps:
+        assert keep.host == "m3"
+        assert keep.name == f".{RUN}.1.old"
 
 
 def test_old_data_that_a_refused_rollback_has_found_is_kept():
     history = replace(replay([line("run", 0, **HEADER)]), hosts_with_old_data=("m2",))
     (keep,) = only_copies.list_keeps(history)
-    assert (keep.host, keep.name, keep.reason) == ("m2", f".{RUN}.old", KeepReason.NOT_BROUGHT_BACK)
+    assert keep.host == "m2"
+    assert keep.name == f".{RUN}.old"
+    assert keep.reason == KeepReason.NOT_BROUGHT_BACK

@@ -50,12 +50,12 @@ def questions(responder: FakeDriver) -> list[str]:
     """The questions that a person at a terminal is asked; each is declined."""
     asked: list[str] = []
 
-    def declined(question: str) -> None:
+    def decline(question: str) -> None:
         asked.append(question)
         raise UsageError("declined", reference="not-confirmed")
 
     def confirm(*_: Any, **__: Any) -> Any:
-        return declined
+        return decline
 
     everywhere(responder.patch, "runbook.cli.run.build_confirmer", confirm)
     return asked
@@ -70,26 +70,26 @@ def test_the_question_names_the_loss_the_warnings_and_the_way_back(responder: Fa
     assert not all_runs()
 
 
-def ids(group: CheckList) -> set[str]:
+def list_check_ids(group: CheckList) -> set[str]:
     return {check.id() for check in group}
 
 
-def loss(created: int | None, changed: int = 0) -> Finding:
+def build_loss(created: int | None, changed: int = 0) -> Finding:
     return replace(LOST, data={} if created is None else {"created": created, "changed": changed, "deleted": 0})
 
 
-def under_the_lock(responder: FakeDriver, first: Finding, *later: Finding) -> list[str]:
+def change_findings_under_lock(responder: FakeDriver, first: Finding, *later: Finding) -> list[str]:
     """Each time that the hosts are locked, the checks find the next of ``later``. Returns the questions asked."""
     asked: list[str] = []
     found = [first, *later]
 
-    def locked() -> bool:
+    def is_locked() -> bool:
         return any(replay_run(run).steps.get("LockHosts") == "DONE" for run in all_runs())
 
     def inspect(group: CheckList, *_: Any, **__: Any) -> list[Finding]:
-        if group.name == "preflight" and locked() and len(found) > 1:
+        if group.name == "preflight" and is_locked() and len(found) > 1:
             del found[0]
-        return [finding for finding in found[:1] if finding.check in ids(group)]
+        return [finding for finding in found[:1] if finding.check in list_check_ids(group)]
 
     everywhere(responder.patch, "runbook.operate.consent.checking.inspect", inspect)
     everywhere(responder.patch, "runbook.operate.planning.preflight.inspect", inspect)
@@ -98,17 +98,20 @@ def under_the_lock(responder: FakeDriver, first: Finding, *later: Finding) -> li
 
 
 def test_a_greater_loss_under_the_lock_asks_nothing(responder: FakeDriver) -> None:
-    asked = under_the_lock(responder, loss(310), loss(400))
+    asked = change_findings_under_lock(responder, build_loss(310), build_loss(400))
     responder.runbook("run", str(responder.plan_path))
-    assert (len(asked), len(all_runs())) == (1, 1)
+    assert len(asked) == 1
+    assert len(all_runs()) == 1
 
 
 @pytest.mark.usefixtures("long_prompt")
 def test_a_blocker_under_the_lock_undoes_the_run(responder: FakeDriver) -> None:
-    under_the_lock(responder, loss(310), FULL)
+    change_findings_under_lock(responder, build_loss(310), FULL)
     responder.runbook("run", str(responder.plan_path), code=3)
     (history,) = map(replay_run, all_runs())
-    assert (history.was_refused, history.closed, history.steps["LockHosts"]) == (True, True, "UNDONE")
+    assert history.was_refused is True
+    assert history.closed is True
+    assert history.steps["LockHosts"] == "UNDONE"
     assert not history.has_begun("SaveManifests")
 
 
@@ -121,11 +124,14 @@ def test_the_dry_run_shows_free_space_snapshot_size_and_a_time_estimate_from_an_
     ]
     responder.runbook("run", str(responder.plan_path), code=2)
     dry_run = responder.runbook("preview", "--check", str(responder.plan_path)).stdout
-    assert all(part in dry_run and part not in questions[0] for part in ("12 GiB free", size(800 << 20)))
+    for part in ("12 GiB free", size(800 << 20)):
+        assert part in dry_run
+        assert part not in questions[0]
     run = responder.restore()
     earlier = estimate.find_earlier_timings(responder.plan)
     assert earlier
-    assert (earlier.run, earlier.seconds_for(1600 << 20)) == (run.id, 2 * earlier.prepare_seconds)
+    assert earlier.run == run.id
+    assert earlier.seconds_for(1600 << 20) == 2 * earlier.prepare_seconds
     assert earlier.seconds_for(1 << 20) is None
     assert estimate.find_earlier_timings(replace(responder.plan, nodes=responder.plan.nodes[:1])) is None
     message = estimate.describe_estimate(earlier, 800 << 20)
@@ -146,7 +152,9 @@ def test_a_minor_warning_is_counted_at_the_prompt_and_stands_in_the_log(
         Finding("Clocks", "m1", Severity.WARNS, "a late clock"),
     ]
     responder.runbook("run", str(responder.plan_path), code=2)
-    assert ["no URL" in questions[0], "1 minor" in questions[0], "a late clock" in questions[0]] == [False, True, True]
+    assert "no URL" not in questions[0]
+    assert "1 minor" in questions[0]
+    assert "a late clock" in questions[0]
     ran = responder.runbook("run", str(responder.plan_path), "--yes")
     assert all(saw in ran.stdout + ran.stderr for saw in ("no URL", "a late clock"))
     (history,) = map(replay_run, all_runs())
@@ -167,7 +175,10 @@ def test_a_finding_that_blocks_comes_before_any_question(responder: FakeDriver, 
     assert not all_runs()
 
 
-@pytest.mark.parametrize(("silent", "offered"), [(["m3"], True), (["m2", "m3"], False)])
+@pytest.mark.parametrize(
+    ("silent", "offered"),
+    [pytest.param(["m3"], True, id="a minority"), pytest.param(["m2", "m3"], False, id="a majority")],
+)
 def test_a_dead_minority_may_be_left_out(
     responder: FakeDriver, questions: list[str], silent: list[str], *, offered: bool
 ) -> None:
@@ -187,7 +198,7 @@ def test_without_a_question_nothing_is_checked_twice(responder: FakeDriver, ques
     assert len(all_runs()) == 1
 
 
-def while_the_prompt_waits(responder: FakeDriver, *then: Finding, before: Sequence[Finding] = ()) -> list[set[str]]:
+def change_findings_at_prompt(responder: FakeDriver, *then: Finding, before: Sequence[Finding] = ()) -> list[set[str]]:
     """The findings change during the prompt, and only a check that runs sees its own. Returns each pass's checks."""
     passes: list[set[str]] = []
     true = list(before)
@@ -195,8 +206,8 @@ def while_the_prompt_waits(responder: FakeDriver, *then: Finding, before: Sequen
     def inspect(group: CheckList, *_: Any, **__: Any) -> list[Finding]:
         if group.name != "preflight":
             return []
-        passes.append(ids(group))
-        return [one for one in true if one.check in ids(group)]
+        passes.append(list_check_ids(group))
+        return [one for one in true if one.check in list_check_ids(group)]
 
     def answer(_: str) -> None:
         true[:] = then
@@ -208,12 +219,12 @@ def while_the_prompt_waits(responder: FakeDriver, *then: Finding, before: Sequen
 
 def test_after_a_short_prompt_the_guards_are_repeated_once(responder: FakeDriver) -> None:
     late = Finding("Clocks", "m2", Severity.WARNS, "9 s behind")
-    passes = while_the_prompt_waits(responder, late, LOST, before=[late, LOST])
+    passes = change_findings_at_prompt(responder, late, LOST, before=[late, LOST])
     responder.runbook("run", str(responder.plan_path))
-    guards = ids(RESTORE.first_checks.only(lambda check: bool(check.guards)))
+    guards = list_check_ids(RESTORE.first_checks.only(lambda check: bool(check.guards)))
     of_unchanged_data = {"SnapshotWhole", "SnapshotContent", "BackupsCluster", "NewerDisk"}
     assert passes == [
-        ids(RESTORE.first_checks),
+        list_check_ids(RESTORE.first_checks),
         {"Reachable", "Locks", "WorkspaceOwner"},
         guards - of_unchanged_data | {"RestoreNeeded", "Listeners", "DataInPlace"},
     ]
@@ -222,32 +233,40 @@ def test_after_a_short_prompt_the_guards_are_repeated_once(responder: FakeDriver
 
 
 @pytest.mark.parametrize(
-    ("check", "locked"), [("Reachable", False), ("WorkspaceOwner", False), ("DiskSpace", True), ("Members", True)]
+    ("check", "locked"),
+    [
+        pytest.param("Reachable", False, id="an unreachable host, before the lock"),
+        pytest.param("WorkspaceOwner", False, id="a foreign workspace, before the lock"),
+        pytest.param("DiskSpace", True, id="a full disk, under the lock"),
+        pytest.param("Members", True, id="other members, under the lock"),
+    ],
 )
 @pytest.mark.usefixtures("long_prompt")
 def test_a_fault_that_arises_during_a_long_prompt_refuses_the_run(
     responder: FakeDriver, check: str, locked: bool
 ) -> None:
-    while_the_prompt_waits(responder, Finding(check, "m2", Severity.BLOCKS, "a new fault", "mend it"))
+    change_findings_at_prompt(responder, Finding(check, "m2", Severity.BLOCKS, "a new fault", "mend it"))
     assert "m2: a new fault" in responder.runbook("run", str(responder.plan_path), code=3).stderr
     (history,) = map(replay_run, all_runs())
-    assert (history.was_refused, history.has_begun("LockHosts"), history.has_begun("SaveManifests")) == (
-        True,
-        locked,
-        False,
-    )
+    assert history.was_refused is True
+    assert history.has_begun("LockHosts") == locked
+    assert history.has_begun("SaveManifests") is False
 
 
 @pytest.mark.usefixtures("long_prompt")
 def test_a_warning_that_is_mended_during_the_prompt_no_longer_counts(responder: FakeDriver) -> None:
-    while_the_prompt_waits(responder, before=[Finding("DiskSpace", "m2", Severity.WARNS, "little room", "free some")])
+    change_findings_at_prompt(
+        responder, before=[Finding("DiskSpace", "m2", Severity.WARNS, "little room", "free some")]
+    )
     responder.runbook("run", str(responder.plan_path))
     assert json.loads(responder.runbook("status", "--output", "json").stdout)["open_warnings"] == []
 
 
-@pytest.mark.parametrize(("silent", "code"), [(False, 3), (True, 4)])
+@pytest.mark.parametrize(
+    ("silent", "code"), [pytest.param(False, 3, id="the disk is full"), pytest.param(True, 4, id="the host is silent")]
+)
 def test_an_interrupt_under_the_lock_skips_no_check(responder: FakeDriver, silent: bool, code: int) -> None:
-    while_the_prompt_waits(responder, replace(FULL, silent=silent))
+    change_findings_at_prompt(responder, replace(FULL, silent=silent))
     with mock.patch.object(Guard, "reconsider", side_effect=KeyboardInterrupt):
         responder.runbook("run", str(responder.plan_path), code=130)
     responder.runbook("resume", code=code)
@@ -259,7 +278,7 @@ def test_a_run_is_bound_to_the_snapshot_that_the_prompt_showed(responder: FakeDr
     everywhere(
         responder.patch, "runbook.operate.planning.run_inputs.offline_inputs", lambda _: (RunInputs(), "on a node")
     )
-    while_the_prompt_waits(responder, before=[Finding("SnapshotWhole", "", Severity.OK, "whole", value=SHA256)])
+    change_findings_at_prompt(responder, before=[Finding("SnapshotWhole", "", Severity.OK, "whole", value=SHA256)])
     source = responder.world.hosts["m1"]
     everywhere(
         responder.patch,
@@ -274,13 +293,15 @@ def test_a_doubtful_way_back_is_not_promised(responder: FakeDriver, questions: l
     for severity in (Severity.OK, Severity.WARNS):
         responder.findings["preflight"] = [Finding("WayBack", "m1", severity, "seen")]
         responder.runbook("run", str(responder.plan_path), code=2)
-    assert ["may be impossible" in question for question in questions] == [False, True]
+    certain, doubtful = questions
+    assert "may be impossible" not in certain
+    assert "may be impossible" in doubtful
 
 
 @pytest.mark.usefixtures("long_prompt")
 def test_a_run_that_is_refused_under_the_lock_says_to_resume_cluster_api(responder: FakeDriver) -> None:
     cluster = {"cluster_api": {"namespace": "eu", "name": "prod"}}
-    under_the_lock(
+    change_findings_under_lock(
         responder, Finding("ClusterApiRestore", "", Severity.WARNS, "managed", "pause it", data=cluster), FULL
     )
     assert '"paused":false' in responder.runbook("run", str(responder.plan_path), code=3).stderr
@@ -290,6 +311,7 @@ def test_a_run_that_is_refused_under_the_lock_says_to_resume_cluster_api(respond
 def test_a_warning_of_the_prompt_is_not_printed_again(responder: FakeDriver) -> None:
     late = Finding("Clocks", "m2", Severity.WARNS, "9 s behind")
     tight = Finding("DiskSpace", "m2", Severity.WARNS, "little room", "free some")
-    while_the_prompt_waits(responder, late, tight, before=[late])
+    change_findings_at_prompt(responder, late, tight, before=[late])
     progress = responder.runbook("run", str(responder.plan_path)).stderr
-    assert (late.saw in progress, tight.saw in progress) == (False, True)
+    assert late.saw not in progress
+    assert tight.saw in progress
