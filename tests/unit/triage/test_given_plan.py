@@ -103,6 +103,13 @@ class Team:
         return with_plan(way, PlanWriter(situation(lost), draft, self.out, str, writes_restores=True), request, seen)
 
 
+def describe_kubeconfig(*, signed_by: str) -> str:
+    """Return a host's answer about a kubeconfig with an embedded certificate."""
+    client = b64(certificate("DNS:admin", by=signed_by))
+    ca = b64(certificate("", by=signed_by))
+    return f"{client}\nserver https://api:6443\ntrusts {ca}\nnames \n"
+
+
 @pytest.fixture
 def team(tmp_path, monkeypatch):
     monkeypatch.delenv(age_keys.IDENTITY_VARIABLE, raising=False)
@@ -118,25 +125,38 @@ def test_a_restore_keeps_what_the_team_has_decided(team):
     original, written = load(team.file), load(Path(team.restore().plan))
     for field in ("name", "ticket", "steps", "notify", "timeouts", "directory", "owner", "strategy"):
         assert getattr(written, field) == getattr(original, field)
-    assert (written.verify.checks, written.verify.secrets) == (original.verify.checks, original.verify.secrets)
+    assert written.verify.checks == original.verify.checks
+    assert written.verify.secrets == original.verify.secrets
     assert written.as_restore.snapshot.base.identity_file == team.file.with_name("age.key")
     assert {node.paths.workspace for node in written.nodes} == {"/data/runbook"}
     assert written.ignore_checks == ()
 
 
-@pytest.mark.parametrize("common", [{}, {"user": "ops", "sudo": "always", "jump": "bastion", "port": 2222}])
+@pytest.mark.parametrize(
+    "common",
+    [
+        pytest.param({}, id="no common login"),
+        pytest.param({"user": "ops", "sudo": "always", "jump": "bastion", "port": 2222}, id="a common login"),
+    ],
+)
 def test_each_host_keeps_its_login(team, common):
     nodes = [NODES[0] | {"ssh": {"user": "root"}}, NODES[1] | {"ssh": {"user": "eve", "jump": "other"}}, NODES[2]]
     team.write(nodes=nodes, ssh=common, workers=["w1", {"host": "w2", "ssh": {"user": "bob"}}])
 
-    def logins(plan):
+    def list_logins(plan):
         return [(host.host, host.ssh, host.ssh.user_is_default) for host in (*plan.nodes, *plan.workers)]
 
-    assert logins(load(Path(team.restore().plan))) == logins(load(team.file))
+    assert list_logins(load(Path(team.restore().plan))) == list_logins(load(team.file))
 
 
 @pytest.mark.parametrize(
-    ("token", "written"), [("shop-$RUN", "shop-$RUN"), ("shop", "shop-$RUN"), (128 * "x", "$RUN"), ("$RUN", "$RUN")]
+    ("token", "written"),
+    [
+        pytest.param("shop-$RUN", "shop-$RUN", id="a name with the run"),
+        pytest.param("shop", "shop-$RUN", id="a fixed name gets the run"),
+        pytest.param(128 * "x", "$RUN", id="no room to add the run"),
+        pytest.param("$RUN", "$RUN", id="only the run"),
+    ],
 )
 def test_the_teams_token_is_kept_but_always_new(team, token, written):
     team.write(cluster={"token": token})
@@ -151,7 +171,7 @@ def test_the_hosts_win_over_stale_paths(team):
     assert "/gone.conf" in written.read_text()
 
 
-@pytest.mark.parametrize("does_etcd_run", [True, False])
+@pytest.mark.parametrize("does_etcd_run", [pytest.param(True, id="etcd runs"), pytest.param(False, id="etcd is down")])
 def test_the_teams_credentials_are_kept_on_the_hosts_where_they_work(team, does_etcd_run):
     team.write(paths={"kubeconfig": OWN.kubeconfig, "etcdCert": OWN.etcd_cert, "etcdKey": OWN.etcd_key})
     for machine in team.responder.machines:
@@ -164,13 +184,18 @@ def test_the_teams_credentials_are_kept_on_the_hosts_where_they_work(team, does_
 
 def test_a_kubeconfig_of_another_ca_is_not_kept(team):
     team.write(paths={"kubeconfig": OWN.kubeconfig})
-    client, ca = b64(certificate("DNS:admin", by="former")), b64(certificate("", by="former"))
-    team.responder.machines[2].pki = {"super-admin.conf": f"{client}\nserver https://api:6443\ntrusts {ca}\nnames \n"}
+    team.responder.machines[2].pki = {"super-admin.conf": describe_kubeconfig(signed_by="former")}
     written = load(Path(team.restore().plan))
     assert [node.paths.kubeconfig for node in written.nodes] == [OWN.kubeconfig, OWN.kubeconfig, Paths.kubeconfig]
 
 
-@pytest.mark.parametrize(("etcd_ca", "is_kept"), [(Paths.etcd_ca, True), ("/data/pki/etcd/ca.crt", False)])
+@pytest.mark.parametrize(
+    ("etcd_ca", "is_kept"),
+    [
+        pytest.param(Paths.etcd_ca, True, id="the CA is in its usual place"),
+        pytest.param("/data/pki/etcd/ca.crt", False, id="the CA is elsewhere"),
+    ],
+)
 def test_a_kubeconfig_is_not_kept_if_the_checks_would_then_miss_kubeadms(team, etcd_ca, is_kept):
     team.write(paths={"kubeconfig": "/root/team/admin.conf"})
     request = team.ask()
@@ -200,12 +225,13 @@ def test_a_check_on_a_node_that_is_left_out_is_listed_and_halts_nothing(team):
     team.responder.machines = team.responder.machines[:1]
     way = team.restore("wiped silent silent")
     written = load(Path(way.plan))
-    assert (written.steps, written.verify.checks) == ((), ())
+    assert written.steps == ()
+    assert written.verify.checks == ()
     assert any("test-disk" in step for step in way.steps)
     assert "test-disk" in Path(way.plan).read_text()
 
 
-def advise_new_machines(team: Team, *options: str) -> Refused:
+def require_advice_for_new_machines(team: Team, *options: str) -> Refused:
     request = team.ask(*options)
     seen, _ = ask_hosts(replace(request, snapshot=""))
     empty = [HostFacts(host.place, host.machine, setup=HostSetup(is_standalone=True)) for host in seen]
@@ -215,17 +241,24 @@ def advise_new_machines(team: Team, *options: str) -> Refused:
 
 
 def test_new_machines_are_planned_from_the_teams_plan(team):
-    (step,) = advise_new_machines(team).next
+    (step,) = require_advice_for_new_machines(team).next
     assert "--snapshot git/team.yaml " in step.command
 
 
 def test_new_machines_from_another_source_come_with_a_word_on_the_teams_plan(team):
-    (step,) = advise_new_machines(team, "--snapshot", "etcd.db").next
+    (step,) = require_advice_for_new_machines(team, "--snapshot", "etcd.db").next
     assert "--snapshot etcd.db " in step.command
     assert "git/team.yaml" in step.note
 
 
-@pytest.mark.parametrize("choice", ["?name=prod.db", "?at=2026-04-09T14:00:00Z", "?until=2026-04-09T14:00:00Z"])
+@pytest.mark.parametrize(
+    "choice",
+    [
+        pytest.param("?name=prod.db", id="by name"),
+        pytest.param("?at=2026-04-09T14:00:00Z", id="by the time of the snapshot"),
+        pytest.param("?until=2026-04-09T14:00:00Z", id="by a point in time"),
+    ],
+)
 def test_new_machines_get_the_snapshot_that_the_plan_has_chosen(team, monkeypatch, choice):
     def stop(url: str, *_: object) -> None:
         raise Asked(url)
@@ -239,7 +272,7 @@ def test_new_machines_get_the_snapshot_that_the_plan_has_chosen(team, monkeypatc
 
 def test_triage_does_not_lead_new_machines_to_an_old_choice_of_the_plan(team):
     team.write(snapshot={"from": "s3://backups/prod?name=prod.db"})
-    (step,) = advise_new_machines(team).next
+    (step,) = require_advice_for_new_machines(team).next
     assert "--snapshot s3://backups/prod " in step.command
 
 
@@ -247,7 +280,7 @@ def test_triage_advises_no_plan_that_init_would_take_for_a_snapshot(team):
     request = team.ask()
     plan = replace(request.origin.plan, file=team.file.rename(team.file.with_suffix(".json")))
     team.ask = lambda: replace(request, origin=replace(request.origin, plan=plan))
-    (step,) = advise_new_machines(team).next
+    (step,) = require_advice_for_new_machines(team).next
     assert "--snapshot file:///srv/backups " in step.command
 
 
@@ -261,7 +294,11 @@ def test_new_machines_keep_the_checksum_of_the_plans_file(team):
 
 @pytest.mark.parametrize(
     ("planned", "written", "is_told"),
-    [("?latest=verified", "?latest", True), ("?latest", "?latest", False), ("?latest=verified", "/a.db", False)],
+    [
+        pytest.param("?latest=verified", "?latest", True, id="only the plan leaves the log out"),
+        pytest.param("?latest", "?latest", False, id="both apply the log"),
+        pytest.param("?latest=verified", "/a.db", False, id="a single snapshot"),
+    ],
 )
 def test_new_machines_are_told_of_a_log_that_the_plan_leaves_out(team, planned, written, is_told):
     team.write(snapshot={"from": f"s3://backups/prod{planned}"})
@@ -302,7 +339,15 @@ def test_work_by_hand_has_the_teams_commands_unchanged(team):
     assert undo in screen
 
 
-@pytest.mark.parametrize("run", ["flush\nwarm", "flush 'a  b'", "flush `date`", "flush --password=hunter2hunter2"])
+@pytest.mark.parametrize(
+    "run",
+    [
+        pytest.param("flush\nwarm", id="two lines"),
+        pytest.param("flush 'a  b'", id="two spaces in a word"),
+        pytest.param("flush `date`", id="backticks"),
+        pytest.param("flush --password=hunter2hunter2", id="a password"),
+    ],
+)
 def test_a_command_that_a_screen_would_change_or_expose_stays_in_its_file(team, run):
     team.write(steps=[STEPS[1] | {"name": "cache", "run": run}])
     team.responder.machines = team.responder.machines[:1]
@@ -312,7 +357,10 @@ def test_a_command_that_a_screen_would_change_or_expose_stays_in_its_file(team, 
     assert "flush" not in work
 
 
-@pytest.mark.parametrize(("bump", "is_kept"), [(10**16, True), (1000, False)])
+@pytest.mark.parametrize(
+    ("bump", "is_kept"),
+    [pytest.param(10**16, True, id="above the default"), pytest.param(1000, False, id="below the default")],
+)
 def test_a_bump_is_never_less_than_the_teams(team, bump, is_kept):
     team.write(cluster={"bumpRevision": bump})
     written = load(Path(team.restore().plan)).as_restore.cluster.bump_revision
@@ -322,9 +370,11 @@ def test_a_bump_is_never_less_than_the_teams(team, bump, is_kept):
 @pytest.mark.parametrize(
     ("source", "has_key", "has_endpoint"),
     [
-        ("s3://backups/prod?latest&until=before-delete:namespace/shop", True, True),
-        ("file:///srv/backups?latest", True, False),
-        ("", False, False),
+        pytest.param(
+            "s3://backups/prod?latest&until=before-delete:namespace/shop", True, True, id="the store of the plan"
+        ),
+        pytest.param("file:///srv/backups?latest", True, False, id="another store"),
+        pytest.param("", False, False, id="no store"),
     ],
 )
 def test_an_undelete_opens_the_store_as_the_plan_does(team, source, has_key, has_endpoint):
@@ -336,7 +386,8 @@ def test_an_undelete_opens_the_store_as_the_plan_does(team, source, has_key, has
     way = writer.with_run(Way(Cure.UNDELETE, True, "why"), [Undelete("namespace/shop", source=source)], "u", "")
     (entry,) = load(Path(way.plan), repairs=True).repair
     assert entry.identity_file == (str(team.file.with_name("age.key")) if has_key else "")
-    assert (entry.store_endpoint, entry.store_region) == (tuple(store.values()) if has_endpoint else ("", ""))
+    assert entry.store_endpoint == (store["endpoint"] if has_endpoint else "")
+    assert entry.store_region == (store["region"] if has_endpoint else "")
 
 
 def test_an_undelete_requires_the_signature_of_the_teams_plan(team):
@@ -366,7 +417,8 @@ def test_a_repair_has_the_webhooks_and_leads_back_to_the_plan(team):
     writer = PlanWriter(situation(cluster("up up stopped")), draft, team.out, str)
     way = writer.with_run(Way(Cure.RESTART, True, "why"), [repair_from_values("restart", {"target": "m3"})], "r", "")
     repair = load(Path(way.plan), repairs=True)
-    assert (repair.name, repair.notify) == ("prod", load(team.file).notify)
+    assert repair.name == "prod"
+    assert repair.notify == load(team.file).notify
     assert triage_command(repair) == shlex.join(["runbook", "triage", str(team.file)])
 
 
@@ -382,10 +434,10 @@ def test_options_win_and_are_repeated(team):
 @pytest.mark.parametrize(
     ("source", "backups"),
     [
-        ("s3://backups/prod?latest&until=7", "s3://backups/prod"),
-        ("host://m2/opt/etcd.db", "host://m2/opt/etcd.db"),
-        ("member://freshest", ""),
-        ("", ""),
+        pytest.param("s3://backups/prod?latest&until=7", "s3://backups/prod", id="a store"),
+        pytest.param("host://m2/opt/etcd.db", "host://m2/opt/etcd.db", id="a file on a host"),
+        pytest.param("member://freshest", "", id="the data of a member"),
+        pytest.param("", "", id="no source"),
     ],
 )
 def test_the_backups_are_those_of_the_source(team, source, backups):
@@ -397,7 +449,8 @@ def test_the_store_is_opened_with_the_plans_settings(team):
     store = {"endpoint": "http://127.0.0.1:9", "region": "here"}
     team.write(snapshot={"from": "s3://backups/prod?latest", "store": store, "identityFile": "age.key"})
     team.ask()
-    assert (team.key, team.location.endpoint) == (str(team.file.with_name("age.key")), store["endpoint"])
+    assert team.key == str(team.file.with_name("age.key"))
+    assert team.location.endpoint == store["endpoint"]
     assert age_keys.IDENTITY_VARIABLE not in os.environ
     assert not find_location("s3://backups/prod").endpoint
 
@@ -405,7 +458,8 @@ def test_the_store_is_opened_with_the_plans_settings(team):
 def test_a_source_that_is_gone_stops_nothing(team):
     team.write(snapshot={"from": "gone.db"})
     hosts, snapshot = ask_hosts(team.ask())
-    assert (len(hosts), snapshot.url) == (3, "")
+    assert len(hosts) == 3
+    assert snapshot.url == ""
     assert f"{team.file.with_name('gone.db')}: it does not exist" in snapshot.damage
 
 
@@ -438,7 +492,8 @@ def test_triage_without_a_host_asks_for_the_plan(team, monkeypatch):
 
 def test_the_directory_is_absolute_and_a_run_keeps_its_own(team):
     team.write(directory="/srv/team")
-    assert (load(team.file).directory, load(team.file, base=team.out).directory) == (Path("/srv/team"), team.out)
+    assert load(team.file).directory == Path("/srv/team")
+    assert load(team.file, base=team.out).directory == team.out
     team.write(directory="..")
     assert [problem.path for problem in validate(team.file)] == ["spec.directory"]
 
@@ -446,9 +501,16 @@ def test_the_directory_is_absolute_and_a_run_keeps_its_own(team):
 @pytest.mark.parametrize(
     ("run", "workspace", "adopt"),
     [
-        ("prod-20260409t140000z-1a2b", "", "runbook adopt git/team.yaml"),
-        ("prod-eu-20260409t140000z-1a2b", "", "runbook adopt --host root@10.0.1.10 "),
-        ("prod-20260409t140000z-1a2b", "/elsewhere", "runbook adopt --host root@10.0.1.10 "),
+        pytest.param("prod-20260409t140000z-1a2b", "", "runbook adopt git/team.yaml", id="a run of this plan"),
+        pytest.param(
+            "prod-eu-20260409t140000z-1a2b", "", "runbook adopt --host root@10.0.1.10 ", id="a run of another plan"
+        ),
+        pytest.param(
+            "prod-20260409t140000z-1a2b",
+            "/elsewhere",
+            "runbook adopt --host root@10.0.1.10 ",
+            id="a run in another workspace",
+        ),
     ],
 )
 def test_a_lock_leads_to_adopt_with_the_plan_if_that_finds_the_run(team, run, workspace, adopt):

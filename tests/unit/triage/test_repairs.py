@@ -38,7 +38,7 @@ from tests.unit.triage.sketches import (
 )
 
 
-def entries(cluster_facts: ClusterFacts, kind: Cure) -> str:
+def describe_entries(cluster_facts: ClusterFacts, kind: Cure) -> str:
     return ", ".join(
         " ".join((repair.verb, repair.target, *repair.then_start)) for repair in work_of(kind, cluster_facts).repairs
     )
@@ -47,24 +47,41 @@ def entries(cluster_facts: ClusterFacts, kind: Cure) -> str:
 @pytest.mark.parametrize(
     ("states", "kind", "expected"),
     [
-        ("stopped stopped up", Cure.RESTART, "restart m1, restart m2"),
-        ("forced up up", Cure.RESTART, "restart m1"),
-        ("stopped silent up", Cure.RESTART, "restart m1"),
-        ("stopped silent silent", Cure.RESTART, ""),
-        ("wiped wiped wiped stopped silent", Cure.RESTART, ""),
-        ("expired expired stopped", Cure.RENEW, "renewCertificates m1, renewCertificates m2"),
-        ("kubelet-expired up up", Cure.RENEW, "renewCertificates m1"),
-        ("up up wiped", Cure.REPLACE, "replace m3"),
-        ("up up silent", Cure.REPLACE, "remove 3"),
-        ("reset up up", Cure.REPLACE, "remove 1"),
-        ("up wiped up wiped up", Cure.REPLACE, "remove m2, remove m4, add m2, add m4"),
-        ("up up up wiped silent", Cure.REPLACE, "remove 5, replace m4"),
-        ("up up up unstarted stopped", Cure.REPLACE, "remove 4"),
-        ("refused hash-1 diverged", Cure.REPLACE, "replace m3 m1"),
+        pytest.param("stopped stopped up", Cure.RESTART, "restart m1, restart m2", id="two stopped members"),
+        pytest.param("forced up up", Cure.RESTART, "restart m1", id="a member that forces a new cluster"),
+        pytest.param("stopped silent up", Cure.RESTART, "restart m1", id="a restart restores the quorum"),
+        pytest.param("stopped silent silent", Cure.RESTART, "", id="too many are silent for a restart"),
+        pytest.param("wiped wiped wiped stopped silent", Cure.RESTART, "", id="too many are wiped for a restart"),
+        pytest.param(
+            "expired expired stopped",
+            Cure.RENEW,
+            "renewCertificates m1, renewCertificates m2",
+            id="expired peer certificates",
+        ),
+        pytest.param("kubelet-expired up up", Cure.RENEW, "renewCertificates m1", id="an expired kubelet certificate"),
+        pytest.param("up up wiped", Cure.REPLACE, "replace m3", id="a wiped member"),
+        pytest.param("up up silent", Cure.REPLACE, "remove 3", id="a silent member"),
+        pytest.param("reset up up", Cure.REPLACE, "remove 1", id="a host that was reset"),
+        pytest.param(
+            "up wiped up wiped up",
+            Cure.REPLACE,
+            "remove m2, remove m4, add m2, add m4",
+            id="two wiped members are removed before either is added",
+        ),
+        pytest.param(
+            "up up up wiped silent",
+            Cure.REPLACE,
+            "remove 5, replace m4",
+            id="a silent member is removed before a replacement",
+        ),
+        pytest.param("up up up unstarted stopped", Cure.REPLACE, "remove 4", id="a member that never started"),
+        pytest.param(
+            "refused hash-1 diverged", Cure.REPLACE, "replace m3 m1", id="a refused member starts after the replacement"
+        ),
     ],
 )
 def test_each_cluster_state_gets_the_expected_repair_entries(states: str, kind: Cure, expected: str) -> None:
-    assert entries(cluster(states), kind) == expected
+    assert describe_entries(cluster(states), kind) == expected
 
 
 @pytest.mark.slow
@@ -73,10 +90,8 @@ def test_every_plan_is_valid_and_talks_to_a_sound_member() -> None:
     for states in itertools.combinations_with_replacement(STATES, 2):
         cluster_facts = cluster(" ".join((*states, "up")))
         for way in (way for way in decide(cluster_facts) if way.open and way.id in REPAIRS):
-            repairs, sound = (
-                work_of(way.id, cluster_facts).repairs,
-                tuple(member.name for member in cluster_facts.healthy_voters),
-            )
+            repairs = work_of(way.id, cluster_facts).repairs
+            sound = tuple(member.name for member in cluster_facts.healthy_voters)
             if repairs and (case := (tuple(repairs), sound)) not in written:
                 written.add(case)
                 text = repair_plans.render_plan(repairs, cluster_facts, Draft(), way.why, datetime.now(UTC))
@@ -102,12 +117,14 @@ def test_etcd_allows_each_written_replacement_whatever_another_member_does(broke
             walk = RepairSimulation(plan, members, {member.id for member in cluster_facts.members if member.serves})
             refused += [(other, objection.saw) for objection in walk.find_objections() if objection.blocks]
             written += 1
-    assert (refused, written > 20) == ([], True)
+    assert refused == []
+    assert written > 20
 
 
 def test_kubeadms_configuration_comes_back_before_a_member_is_replaced() -> None:
     ways = [way.id for way in decide(cluster("up up wiped", deletions=NEEDED)) if way.open]
-    assert (ways[0], Cure.REPLACE in ways) == (Cure.UNDELETE, False)
+    assert ways[0] == Cure.UNDELETE
+    assert Cure.REPLACE not in ways
 
 
 def test_a_cluster_whose_log_lacks_writes_is_restored_instead_of_grown() -> None:
@@ -115,7 +132,13 @@ def test_a_cluster_whose_log_lacks_writes_is_restored_instead_of_grown() -> None
     assert [(way.id, way.source) for way in ways] == [(Cure.SURVIVOR, "member://freshest?force=true")]
 
 
-@pytest.mark.parametrize(("states", "first"), [("up up up", Cure.NOTHING), ("up up unstarted", Cure.REPLACE)])
+@pytest.mark.parametrize(
+    ("states", "first"),
+    [
+        pytest.param("up up up", Cure.NOTHING, id="a healthy cluster"),
+        pytest.param("up up unstarted", Cure.REPLACE, id="a member is only removed"),
+    ],
+)
 def test_a_log_that_lacks_writes_only_warns_while_no_host_joins(states, first) -> None:
     cluster_facts = cluster(states, log_lacks_writes=True)
     assert decide(cluster_facts)[0].id is first
@@ -141,7 +164,8 @@ def test_a_plan_that_cannot_be_written_does_not_hide_the_findings(tmp_path: Path
     way = repair_plans.PlanWriter(situation(cluster_facts), Draft(), tmp_path / "missing", str).with_plan(
         decide(cluster_facts)[0]
     )
-    assert (way.plan, [step.command for step in way.steps]) == ("", [""])
+    assert way.plan == ""
+    assert [step.command for step in way.steps] == [""]
 
 
 def test_clearing_the_alarm_keeps_a_deletion_within_reach() -> None:
@@ -151,7 +175,11 @@ def test_clearing_the_alarm_keeps_a_deletion_within_reach() -> None:
 
 @pytest.mark.parametrize(
     ("states", "expected"),
-    [("wiped wiped waits", ""), ("wiped wiped stopped", "m3"), ("forced reset stopped silent", "m1 m3")],
+    [
+        pytest.param("wiped wiped waits", "", id="the survivor runs"),
+        pytest.param("wiped wiped stopped", "m3", id="the survivor is stopped"),
+        pytest.param("forced reset stopped silent", "m1 m3", id="a forced member and a stopped one"),
+    ],
 )
 def test_the_engine_prepares_the_hosts_of_a_restore(states: str, expected: str) -> None:
     cluster_facts = cluster(states)
@@ -175,14 +203,17 @@ def test_an_investigation_prints_only_commands_that_read() -> None:
 @pytest.mark.parametrize(
     "fault",
     [
-        {"full": True},
-        {"no_manifest": ("etcd",), "stray": "/root/etcd.yaml"},
-        {"forces_new_cluster": True, "dangers": ("--force-new-cluster is set",)},
+        pytest.param({"full": True}, id="a full disk"),
+        pytest.param({"no_manifest": ("etcd",), "stray": "/root/etcd.yaml"}, id="a misplaced manifest"),
+        pytest.param(
+            {"forces_new_cluster": True, "dangers": ("--force-new-cluster is set",)}, id="it forces a new cluster"
+        ),
     ],
 )
 def test_no_member_is_stopped_for_one_that_cannot_start(fault) -> None:
     work = work_of(Cure.REPLACE, changed(cluster("refused hash-1 diverged"), **fault))
-    assert (work.repairs, ["on m1" in task for task in work.by_hand]) == ([], [True])
+    assert work.repairs == []
+    assert ["on m1" in task for task in work.by_hand] == [True]
 
 
 def test_a_renewal_starts_nothing_of_an_empty_cluster() -> None:
@@ -200,7 +231,9 @@ def test_a_renewal_starts_nothing_of_an_empty_cluster() -> None:
         assert "RestartClients" in [type(step).__name__ for step in steps if step.repair.target == "m3"]
 
 
-@pytest.mark.parametrize("stopped", [(), ("kubelet",)])
+@pytest.mark.parametrize(
+    "stopped", [pytest.param((), id="the kubelet runs"), pytest.param(("kubelet",), id="the kubelet is stopped")]
+)
 def test_a_wrong_flag_on_a_wiped_host_is_corrected_before_a_restore(stopped) -> None:
     """The manifest is older than the exit, so stopping the kubelet does not hide the fault."""
     cluster_facts = changed(cluster("bad-flag wiped stopped"), data=MemberDataState.MISSING, stopped=("etcd", *stopped))
@@ -217,7 +250,8 @@ def test_the_triage_after_a_repair_keeps_the_snapshot():
     )
     plan, without = (planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0] for text in texts)
     assert command_lines.triage_command(plan) == f"{command_lines.triage_command(without)} --snapshot '{url}'"
-    assert (plan_digest(plan), plan.pinned()) == (plan_digest(without), without.pinned())
+    assert plan_digest(plan) == plan_digest(without)
+    assert plan.pinned() == without.pinned()
 
 
 def test_a_repair_of_an_api_host_has_a_member_even_if_all_are_broken() -> None:

@@ -65,12 +65,19 @@ def triage(site, **found):
     return with_copies(sketches.cluster("wiped", survivor=""), site.home, snapshot=site.shelf.path, **found)
 
 
-def latest(site):
+def choose_latest(site):
     with local_snapshot(site.plan("latest"), "again", None) as plan:
         return plan.snapshot
 
 
-@pytest.mark.parametrize(("writes", "is_dated_early"), [(5, False), (5, True), (0, False)])
+@pytest.mark.parametrize(
+    ("writes", "is_dated_early"),
+    [
+        pytest.param(5, False, id="writes after the restore"),
+        pytest.param(5, True, id="the snapshot is dated before the end of the log"),
+        pytest.param(0, False, id="no write after the restore"),
+    ],
+)
 def test_an_abandoned_log_does_not_hide_the_snapshot_after_a_restore(site, writes, is_dated_early):
     (etcd,) = site.members
     good = etcd.snapshot()
@@ -88,8 +95,9 @@ def test_an_abandoned_log_does_not_hide_the_snapshot_after_a_restore(site, write
     seconds = -1 if is_dated_early else 1
     saved = save(site, datetime.fromtimestamp(follower.chain.head.at + seconds, UTC))
 
-    chosen = latest(site)
-    assert (chosen.recovery_report.base, chosen.recovery_report.revision) == (saved.name, saved.revision)
+    chosen = choose_latest(site)
+    assert chosen.recovery_report.base == saved.name
+    assert chosen.recovery_report.revision == saved.revision
     (warning,) = chosen.warnings
     assert warning.id == "newer-copy"
     copies = triage(site).copies
@@ -111,13 +119,13 @@ def deliver(site, file, how):
     return pushed.name
 
 
-def warnings_for(site, query):
+def list_warnings(site, query):
     with local_snapshot(site.plan(query), "again", None) as plan:
         return [warning.saw for warning in plan.snapshot.warnings]
 
 
 @pytest.mark.parametrize("how", ["push", "copy"])
-@pytest.mark.parametrize("has_log", [True, False])
+@pytest.mark.parametrize("has_log", [pytest.param(True, id="with a log"), pytest.param(False, id="without a log")])
 def test_a_snapshot_with_the_leases_from_before_its_restore_is_named(site, how, has_log):
     (etcd,) = site.members
     good = shutil.copy(etcd.snapshot(), site.home / "good.db")
@@ -136,7 +144,7 @@ def test_a_snapshot_with_the_leases_from_before_its_restore_is_named(site, how, 
     name = deliver(site, etcd.snapshot(), how)
 
     for query in ("latest", "latest=verified"):
-        assert any(name in saw for saw in warnings_for(site, query)), query
+        assert any(name in saw for saw in list_warnings(site, query)), query
     assert any(source.endswith(name) for source in triage(site).undecided)
 
 
@@ -147,11 +155,11 @@ def test_late_snapshots_that_are_not_compared_are_named(site, monkeypatch):
     write(etcd, "later", 3)
     save(site, datetime.now(UTC))
     name = deliver(site, old, "push")
-    assert any(name in saw for saw in warnings_for(site, "latest"))
+    assert any(name in saw for saw in list_warnings(site, "latest"))
 
 
 @pytest.mark.parametrize("how", ["push", "copy"])
-@pytest.mark.parametrize("has_log", [True, False])
+@pytest.mark.parametrize("has_log", [pytest.param(True, id="with a log"), pytest.param(False, id="without a log")])
 def test_an_old_file_that_comes_late_into_the_store_is_not_named(site, how, has_log):
     (etcd,) = site.members
     old = shutil.copy(etcd.snapshot(), site.home / "old.db")
@@ -162,7 +170,8 @@ def test_an_old_file_that_comes_late_into_the_store_is_not_named(site, how, has_
         save(site, datetime.now(UTC))
     deliver(site, old, how)
 
-    assert warnings_for(site, "latest") == warnings_for(site, "latest=verified") == []
+    assert list_warnings(site, "latest") == []
+    assert list_warnings(site, "latest=verified") == []
 
 
 def test_a_log_hides_the_snapshot_that_it_continues_whatever_the_clocks_say(site):
@@ -174,12 +183,13 @@ def test_a_log_hides_the_snapshot_that_it_continues_whatever_the_clocks_say(site
     end = write(etcd, "shipped", 3)
     follower.run_round()
 
-    chosen = latest(site)
-    assert (chosen.recovery_report.revision, chosen.warnings) == (end, ())
+    chosen = choose_latest(site)
+    assert chosen.recovery_report.revision == end
+    assert chosen.warnings == ()
     assert sketches.decide(triage(site))[0].source == f"{site.shelf.url}?latest"
 
 
-def log_around_a_snapshot(site):
+def ship_log_around_a_snapshot(site):
     """Return a snapshot, the segment before it, and one well after it."""
     (etcd,) = site.members
     follower = site.follow()
@@ -198,31 +208,38 @@ def log_around_a_snapshot(site):
     return saved, before, after
 
 
-@pytest.mark.parametrize("damage", [lambda file: file.write_bytes(file.read_bytes()[:-9]), lambda file: file.unlink()])
+@pytest.mark.parametrize(
+    "damage",
+    [
+        pytest.param(lambda file: file.write_bytes(file.read_bytes()[:-9]), id="a truncated segment"),
+        pytest.param(lambda file: file.unlink(), id="a missing segment"),
+    ],
+)
 def test_a_log_that_is_damaged_before_a_snapshot_does_not_hide_it(site, damage):
-    saved, before, _ = log_around_a_snapshot(site)
+    saved, before, _ = ship_log_around_a_snapshot(site)
     damage(before)
 
-    chosen = latest(site)
-    assert (chosen.recovery_report.base, [warning.id for warning in chosen.warnings]) == (saved.name, ["newer-copy"])
+    chosen = choose_latest(site)
+    assert chosen.recovery_report.base == saved.name
+    assert [warning.id for warning in chosen.warnings] == ["newer-copy"]
     assert [copy.revision for copy in triage(site).copies if copy.chosen] == [chosen.recovery_report.revision]
 
 
 def test_a_log_that_may_have_more_than_the_snapshot_is_not_passed_over(site):
-    _, before, after = log_around_a_snapshot(site)
+    _, before, after = ship_log_around_a_snapshot(site)
 
-    def refusal():
+    def require_refusal():
         with pytest.raises(Refused) as caught:
-            latest(site)
+            choose_latest(site)
         return caught.value.reference
 
     after.write_bytes(after.read_bytes()[:-9])
-    assert refusal() == "followed-log-broken"
+    assert require_refusal() == "followed-log-broken"
     before.write_bytes(re.sub(rb'("format": ?"\D*)\d+', rb"\g<1>99", before.read_bytes(), count=1))
-    assert refusal() == "later-release"
+    assert require_refusal() == "later-release"
 
 
-@pytest.mark.parametrize("has_backup", [False, True])
+@pytest.mark.parametrize("has_backup", [pytest.param(False, id="no backup"), pytest.param(True, id="a backup")])
 def test_a_directory_on_which_no_etcd_has_run_comes_last_if_its_objects_cannot_be_read(site, monkeypatch, has_backup):
     (etcd,) = site.members
     older = etcd.snapshot()
@@ -239,8 +256,17 @@ def test_a_directory_on_which_no_etcd_has_run_comes_last_if_its_objects_cannot_b
     assert facts.undecided == ()
 
 
-@pytest.mark.parametrize("is_after_the_backup", [False, True])
-@pytest.mark.parametrize("bump", [(), ("--bump-revision=1000000000", "--mark-compacted")])
+@pytest.mark.parametrize(
+    "is_after_the_backup",
+    [pytest.param(False, id="older than the backup"), pytest.param(True, id="newer than the backup")],
+)
+@pytest.mark.parametrize(
+    "bump",
+    [
+        pytest.param((), id="a plain restore"),
+        pytest.param(("--bump-revision=1000000000", "--mark-compacted"), id="a bumped revision"),
+    ],
+)
 def test_a_directory_on_which_no_etcd_has_run_stands_for_its_source(site, bump, is_after_the_backup):
     (etcd,) = site.members
     older = etcd.snapshot()
@@ -255,5 +281,7 @@ def test_a_directory_on_which_no_etcd_has_run_stands_for_its_source(site, bump, 
     facts = triage(site, aside=[leftover := SetAsideDirectory(disk, "/var/lib/etcd-from-backup/member")])
     disk.close()
     (chosen,) = (copy for copy in facts.copies if copy.chosen)
-    assert (chosen.source == leftover.url, chosen.revision) == (is_after_the_backup, revision)
-    assert (facts.undecided, chosen.lacks) == ((), ())
+    assert (chosen.source == leftover.url) == is_after_the_backup
+    assert chosen.revision == revision
+    assert facts.undecided == ()
+    assert chosen.lacks == ()

@@ -33,20 +33,23 @@ FAULTS = {
 """By what the report must quote."""
 
 
-def check(cluster_facts):
+def assert_rules_hold(cluster_facts):
     this_situation = situation(cluster_facts)
     first, *others = ways = decision.decide(this_situation)
     assert first.open
     assert first.rank <= Rank.OTHERWISE
     assert sorted(way.id for way in ways) == sorted(WAYS)
-    assert all(way.why_not and way.loses and way.outage for way in others if way.open)
+    for way in (way for way in others if way.open):
+        assert way.why_not
+        assert way.loses
+        assert way.outage
     assert first.id not in RESTORES or not cluster_facts.is_viable
     if first.id is Cure.NOTHING:
         assert not any(problem.is_fault for problem in this_situation.analysis.problems)
-        assert all(
-            member.serves and not member.is_broken and (member.is_silent or member.api_ready)
-            for member in cluster_facts.members
-        )
+        for member in cluster_facts.members:
+            assert member.serves
+            assert not member.is_broken
+            assert member.is_silent or member.api_ready
     assert decide(replace(cluster_facts, members=cluster_facts.members[::-1]))[0].id is first.id
     for way in (way for way in ways if way.open and way.id in REPAIRS):
         work = WAYS[way.id].plan_work(this_situation)
@@ -64,7 +67,7 @@ def check(cluster_facts):
 @pytest.mark.parametrize("state", STATES)
 def test_the_rules_hold_for_each_member_state_beside_the_usual_other_states(state):
     for others in ("", "up up", "up wiped", "stopped stopped", "waits silent", "wiped empty"):
-        check(cluster(f"{state} {others}", snapshot=SNAPSHOT))
+        assert_rules_hold(cluster(f"{state} {others}", snapshot=SNAPSHOT))
 
 
 @pytest.mark.sampled
@@ -72,18 +75,20 @@ def test_the_rules_hold_for_each_member_state_beside_the_usual_other_states(stat
 @pytest.mark.parametrize("third", ["up", "stopped", "wiped"])
 def test_the_rules_hold_for_every_pair_of_member_states(third):
     for states in itertools.combinations_with_replacement(STATES, 2):
-        check(cluster(" ".join((*states, third))))
+        assert_rules_hold(cluster(" ".join((*states, third))))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("states", ["killed", "killed up up", "wiped up up", "killed wiped wiped"])
 def test_both_faults_of_a_host_are_shown_and_nothing_starts_there(states):
     for one, other in itertools.combinations(FAULTS, 2):
-        check(cluster_facts := changed(cluster(states), stopped=("etcd",), **FAULTS[one], **FAULTS[other]))
+        cluster_facts = changed(cluster(states), stopped=("etcd",), **FAULTS[one], **FAULTS[other])
+        assert_rules_hold(cluster_facts)
         triage_report = report(cluster_facts)
         assert triage_report.ways[0].id is Cure.INVESTIGATE
         verdict = triage_report.text().rpartition("Verdict:")[2]
-        assert (one in verdict, other in verdict) == (True, True)
+        assert one in verdict
+        assert other in verdict
 
 
 def test_no_new_member_on_a_disk_with_errors():
@@ -99,12 +104,16 @@ def test_three_full_disks_are_named_once_in_the_verdict():
     assert triage_report.text().rpartition("Verdict:")[2].count("is full") == 1
 
 
-@pytest.mark.parametrize("at", [3, 4])
+@pytest.mark.parametrize(
+    "at", [pytest.param(3, id="the first wiped member"), pytest.param(4, id="the second wiped member")]
+)
 def test_each_member_that_is_to_be_replaced_must_have_its_address(at):
     assert decide(changed(cluster("up up up wiped wiped"), at, **FAULTS["10.0.0.9"]))[0].id is Cure.INVESTIGATE
 
 
-@pytest.mark.parametrize("deletions", [(), NEEDED])
+@pytest.mark.parametrize(
+    "deletions", [pytest.param((), id="no deletion"), pytest.param(NEEDED, id="kube-system is deleted")]
+)
 @pytest.mark.parametrize("states", ["up up up", "up up wiped", "up up fenced", "up up stopped", "up wiped wiped"])
 def test_dead_workers_and_a_dead_load_balancer_block_no_way(states, deletions, tmp_path):
     facts = facts_of(cluster_facts := cluster(states, deletions=deletions))

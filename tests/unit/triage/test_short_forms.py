@@ -22,17 +22,29 @@ from tests.support.triage_reports import TERMINAL, check_report, last_screen
 from tests.unit.triage.sketches import API, ASIDE, NEEDED, changed, cluster, facts_of, report, situation, work_of
 
 
-def form(made, saving):
+def render_verdict(made, saving):
     return "\n".join(VerdictScreen(made.situation, made.ways, made.histories, made.warnings, UNLIMITED, saving).lines())
 
 
-@pytest.mark.parametrize("sentence", ["m{0} has revision {0}00", "/data{0} on m{0} is full"])
+@pytest.mark.parametrize(
+    "sentence",
+    [
+        pytest.param("m{0} has revision {0}00", id="different revisions"),
+        pytest.param("/data{0} on m{0} is full", id="different paths"),
+    ],
+)
 def test_evidence_with_different_numbers_is_not_merged(sentence):
     finding = [UNKNOWN.report(f"m{number}", sentence.format(number)) for number in (1, 2)]
     assert describe_evidence(finding) == [one.evidence for one in finding]
 
 
-@pytest.mark.parametrize(("line", "alike"), [("fatal: odd peer 10.0.0.{}:2380", True), ("fatal: odd /data{}", False)])
+@pytest.mark.parametrize(
+    ("line", "alike"),
+    [
+        pytest.param("fatal: odd peer 10.0.0.{}:2380", True, id="different addresses"),
+        pytest.param("fatal: odd /data{}", False, id="different paths"),
+    ],
+)
 def test_quoted_lines_are_alike_unless_their_paths_differ(line, alike):
     cluster_facts = changed(
         changed(cluster("crashes crashes up"), 0, last_words=line.format(1)), 1, last_words=line.format(2)
@@ -41,7 +53,7 @@ def test_quoted_lines_are_alike_unless_their_paths_differ(line, alike):
 
 
 def test_the_first_certificate_to_expire_is_shown_in_twelve_lines():
-    def expiring(host, days):
+    def set_expiry(host, days):
         own = host.certificates
         end = own.now + days * 86400
         files = (replace(file, not_after=end) if file.path.endswith("peer.crt") else file for file in own.files)
@@ -49,7 +61,7 @@ def test_the_first_certificate_to_expire_is_shown_in_twelve_lines():
 
     facts = healthy_facts()
     history = replay(
-        replace(facts, hosts=tuple(map(expiring, facts.hosts, (28, 1, 9), strict=True))), Path("facts.json")
+        replace(facts, hosts=tuple(map(set_expiry, facts.hosts, (28, 1, 9), strict=True))), Path("facts.json")
     )
     risks = {problem.host: problem.evidence for problem in history.situation.analysis.roots}
     assert f"{risks['m2']} (also, with different numbers, on m1, m3)" in last_screen(history)
@@ -80,8 +92,10 @@ def test_no_plan_is_named_without_the_work_before_it(saving):
         replace(way, plan="survivor.yaml", steps=steps) if way.id is Cure.SURVIVOR else way
         for way in triage_report.ways
     ]
-    text = form(replace(triage_report, ways=ways), saving)
-    assert ("survivor.yaml" in text) == ("powered off" in text) == (saving < Brevity.OTHER_PLANS)
+    text = render_verdict(replace(triage_report, ways=ways), saving)
+    shows_other_plans = saving < Brevity.OTHER_PLANS
+    assert ("survivor.yaml" in text) == shows_other_plans
+    assert ("powered off" in text) == shows_other_plans
 
 
 @pytest.mark.parametrize("saving", Brevity)
@@ -89,15 +103,18 @@ def test_plans_for_other_copies_do_not_outlast_the_survivors(saving):
     triage_report = report(cluster("waits silent silent"))
     survivor = next(way for way in triage_report.ways if way.id is Cure.SURVIVOR)
 
-    def planned(name):
+    def add_plan(name):
         return replace(survivor, plan=name, steps=(by_hand("keep m2 off"), NextStep(f"runbook run {name}")))
 
-    ways = [planned("survivor.yaml") if way is survivor else way for way in triage_report.ways]
+    ways = [add_plan("survivor.yaml") if way is survivor else way for way in triage_report.ways]
     copies = [FoundCopy(f"host://m1/{name}.db", CopyKind.BACKUP, CopyState.VERIFIED, "") for name in "ab"]
-    newer = [NewerOption(copy, planned(f"newer-{number}.yaml")) for number, copy in enumerate(copies, 1)]
+    newer = [NewerOption(copy, add_plan(f"newer-{number}.yaml")) for number, copy in enumerate(copies, 1)]
     text = "\n".join(VerdictScreen(triage_report.situation, ways, (), (), UNLIMITED, saving, newer).lines())
     assert all(copy.source in text for copy in copies)
-    assert ("newer-1.yaml" in text) == ("newer-2.yaml" in text) == ("survivor.yaml" in text) == ("m2 off" in text)
+    shows_survivor = "survivor.yaml" in text
+    assert ("newer-1.yaml" in text) == shows_survivor
+    assert ("newer-2.yaml" in text) == shows_survivor
+    assert ("m2 off" in text) == shows_survivor
 
 
 def test_only_quoted_text_is_cut():
@@ -107,12 +124,12 @@ def test_only_quoted_text_is_cut():
             changed(cluster_facts, last_words=f"fatal: {'and so on, ' * 30}the end"), 2, why="no answer, " * 12 + "ever"
         )
     )
-    seen, text = (
-        {fault.host: fault.evidence for fault in triage_report.situation.faults},
-        form(triage_report, Brevity.QUOTES),
-    )
+    seen = {fault.host: fault.evidence for fault in triage_report.situation.faults}
+    text = render_verdict(triage_report, Brevity.QUOTES)
     assert len(seen["m3"]) > 150
-    assert (seen["m3"] in text, seen["m1"] in text, "the end" in text) == (True, False, True)
+    assert seen["m3"] in text
+    assert seen["m1"] not in text
+    assert "the end" in text
 
 
 def test_a_recommended_point_in_time_says_that_it_undoes_the_deletion():
@@ -126,9 +143,19 @@ def test_a_recommended_point_in_time_says_that_it_undoes_the_deletion():
 @pytest.mark.parametrize(
     ("file", "line", "others"),
     [
-        ("apiserver-etcd-client.crt", "error while dialing etcd: context deadline exceeded", []),
-        ("apiserver-etcd-client.crt", "something new", ["unknown"]),
-        ("scheduler.conf", "error while dialing etcd: context deadline exceeded", ["unknown"]),
+        pytest.param(
+            "apiserver-etcd-client.crt",
+            "error while dialing etcd: context deadline exceeded",
+            [],
+            id="the wait for etcd",
+        ),
+        pytest.param("apiserver-etcd-client.crt", "something new", ["unknown"], id="another error"),
+        pytest.param(
+            "scheduler.conf",
+            "error while dialing etcd: context deadline exceeded",
+            ["unknown"],
+            id="another certificate",
+        ),
     ],
 )
 def test_an_expired_certificate_explains_only_the_wait_for_etcd(file, line, others):
