@@ -35,7 +35,7 @@ def without_a_run(world, monkeypatch):
     world.put(SHOP, make_object("Secret", "db", data={"password": "b2xk"}))
     world.delete(SHOP)
 
-    def checked(plan, _, **options):
+    def check(plan, _, **options):
         return SimpleNamespace(findings=world.judged(Undeletable(), plan), build_refusal=lambda _: None)
 
     def render(entries):
@@ -47,7 +47,7 @@ def without_a_run(world, monkeypatch):
 
     monkeypatch.setattr("runbook.discovery.repair_writer.draft_undelete", draft)
     monkeypatch.setattr(backup_search, "find_replaced_data", lambda _: ReplacedDataListing([], []))
-    monkeypatch.setattr("runbook.operate.run.run_first_checks", checked)
+    monkeypatch.setattr("runbook.operate.run.run_first_checks", check)
     monkeypatch.setattr("runbook.operate.run.exclude_silent_hosts", lambda _, inputs: inputs)
     monkeypatch.setattr("runbook.operate.run._create_and_run", lambda *_: pytest.fail("a run was started"))
 
@@ -65,16 +65,23 @@ def test_a_typo_leads_to_the_nearest_name_and_to_a_question(tmp_path, monkeypatc
         )
         done, result = undelete("ns/shpo", "ns/blog", "--yes")
     first = shlex.split(result["next"][0])
-    assert (done.exit_code, first[1:4], "--yes" in first) == (3, ["undelete", "namespaces/shop", "ns/blog"], False)
+    assert done.exit_code == 3
+    assert first[1:4] == ["undelete", "namespaces/shop", "ns/blog"]
+    assert "--yes" not in first
     assert not any(one.startswith("runbook run") for one in result["next"])
     assert not list(tmp_path.glob("plans/*"))
 
 
-@pytest.mark.parametrize(("password", "stays"), [("b2xk", False), ("bmV3", True)])
+@pytest.mark.parametrize(
+    ("password", "stays"),
+    [pytest.param("b2xk", False, id="the same content"), pytest.param("bmV3", True, id="another content")],
+)
 def test_objects_that_exist_need_no_run_and_keep_the_copy_if_they_differ(world, tmp_path, password, stays):
     world.put(make_object("Namespace", "shop"), make_object("Secret", "db", data={"password": password}))
     done, result = undelete("ns/shop", "--yes")
-    assert (done.exit_code, result["event"], result["exit_code"]) == (0, "result", 0)
+    assert done.exit_code == 0
+    assert result["event"] == "result"
+    assert result["exit_code"] == 0
     assert [str(copy) in done.stdout for copy in tmp_path.glob("deleted/*")] == ([True] if stays else [])
 
 
@@ -87,7 +94,10 @@ def test_extract_reads_the_copy_with_the_hosts_key(world, tmp_path):
     assert "undelete-copy" in CliRunner().invoke(cli, words).stdout
 
 
-@pytest.mark.parametrize(("days", "files"), [(6.9, 2), (7.1, 0)])
+@pytest.mark.parametrize(
+    ("days", "files"),
+    [pytest.param(6.9, 2, id="just under a week old"), pytest.param(7.1, 0, id="just over a week old")],
+)
 def test_any_command_removes_an_expired_copy(tmp_path, days, files):
     undelete("ns/shop")
     os.utime(*tmp_path.glob("deleted/*"), (0, time.time() - days * 86400))
@@ -98,7 +108,8 @@ def test_any_command_removes_an_expired_copy(tmp_path, days, files):
 def test_without_a_terminal_the_objects_are_saved_and_the_copy_is_named(tmp_path):
     done, result = undelete("ns/shop")
     (copy,) = tmp_path.glob("deleted/*")
-    assert (result["reference"], str(copy) in done.stderr) == ("no-terminal", True)
+    assert result["reference"] == "no-terminal"
+    assert str(copy) in done.stderr
     assert result["next"] == ["runbook undelete ns/shop --host cp1 --yes"]
 
 
@@ -133,7 +144,7 @@ def team_plan(world, tmp_path, monkeypatch):
     return path
 
 
-def with_plan(path, *words):
+def undelete_with_plan(path, *words):
     done = CliRunner().invoke(cli, ["undelete", *words, f"--plan={path}", "--output=json"])
     written = [planfile.load(file, repairs=True) for file in path.parent.glob("plans/*")]
     sources = [entry.source for plan in written for entry in undelete_entries(plan)]
@@ -143,8 +154,9 @@ def with_plan(path, *words):
 def test_after_a_compaction_the_newest_backup_with_the_object_is_taken(world, team_plan):
     world.put(news := make_object("Namespace", "news"))
     world.delete(news)
-    result, sources = with_plan(team_plan, "ns/blog", "ns/news")
-    assert (result["reference"], sources) == ("no-terminal", [ON_HOST, ""])
+    result, sources = undelete_with_plan(team_plan, "ns/blog", "ns/news")
+    assert result["reference"] == "no-terminal"
+    assert sources == [ON_HOST, ""]
     assert result["next"] == [f"runbook undelete ns/blog ns/news --plan {team_plan} --yes"]
 
 
@@ -155,7 +167,7 @@ def test_the_data_that_a_restore_has_replaced_is_taken_if_it_is_newer_than_the_b
     world.backups[replaced.sources[0]] = world.database()
     world.delete(blog)
     world.compact()
-    _, sources = with_plan(team_plan, "ns/blog")
+    _, sources = undelete_with_plan(team_plan, "ns/blog")
     assert sources == ["member://freshest?dir=/var/lib/etcd/.prod-1.old/member"]
 
 
@@ -166,22 +178,22 @@ def test_a_backup_of_another_cluster_is_not_taken(world, team_plan):
     world.put(own)
     world.delete(blog)
     world.compact()
-    assert with_plan(team_plan, "ns/blog")[1] == [PLANNED]
+    assert undelete_with_plan(team_plan, "ns/blog")[1] == [PLANNED]
 
 
 def test_a_backup_with_a_strange_owner_is_only_taken_if_the_plan_names_it(world, team_plan, monkeypatch):
     note = {"id": STRANGE_OWNER, "saw": "it is owned by the user 1001", "do": "name another file"}
     monkeypatch.setattr(DeletionSources, "notes_for", lambda *_: [note])
-    assert with_plan(team_plan, "ns/blog")[1] == [PLANNED]
+    assert undelete_with_plan(team_plan, "ns/blog")[1] == [PLANNED]
 
 
 @pytest.mark.parametrize(
     ("folder", "strangers_file", "is_store"),
     [
-        ("/backup/a", "/backup/ab/etcd.db", True),
-        ("/backup/a", "/backup/a/uploads/etcd.db", False),
-        ("/backup/a", "/backup/a/anything", False),
-        ("/var/tmp", "/backup/a/etcd.db", False),
+        pytest.param("/backup/a", "/backup/ab/etcd.db", True, id="in a folder with a similar name"),
+        pytest.param("/backup/a", "/backup/a/uploads/etcd.db", False, id="in a subfolder"),
+        pytest.param("/backup/a", "/backup/a/anything", False, id="in the folder itself"),
+        pytest.param("/var/tmp", "/backup/a/etcd.db", False, id="a folder that everybody may write to"),
     ],
 )
 def test_a_folder_to_which_strangers_add_files_is_not_searched_as_a_store(folder, strangers_file, is_store):
@@ -194,8 +206,9 @@ def test_a_folder_to_which_strangers_add_files_is_not_searched_as_a_store(folder
 
 def test_a_namespace_that_exists_is_not_filled_from_a_backup_unasked(world, team_plan):
     world.put(make_object("Namespace", "blog"))
-    result, sources = with_plan(team_plan, "ns/blog", "--yes")
-    assert (result["exit_code"], sources) == (3, [])
+    result, sources = undelete_with_plan(team_plan, "ns/blog", "--yes")
+    assert result["exit_code"] == 3
+    assert sources == []
     assert result["next"] == [f"runbook undelete ns/blog --plan {team_plan} --snapshot {PLANNED}"]
 
 
@@ -206,8 +219,9 @@ def test_no_other_backup_is_taken_if_those_of_the_plan_cannot_be_read(world, tea
         return world.history(source, entry)
 
     monkeypatch.setattr(DeletionSources, "open_history", open_history)
-    result, sources = with_plan(team_plan, "ns/blog", "--yes")
-    assert (result["reference"], sources) == ("snapshot-unavailable", [])
+    result, sources = undelete_with_plan(team_plan, "ns/blog", "--yes")
+    assert result["reference"] == "snapshot-unavailable"
+    assert sources == []
     assert result["next"][-1].endswith(f"--snapshot {ON_HOST}")
 
 

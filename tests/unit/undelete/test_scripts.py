@@ -13,10 +13,17 @@ from runbook.undelete.work import creation_list, split_for_lanes
 from tests.support.deleted_shop import SHOP, WEB, item_names, make_object, pack_parcel, seen
 from tests.support.held_back_objects import held_back
 
-CORE, APPS = "namespaces ns v1 false Namespace", "deployments deploy apps/v1 true Deployment"
+
+def describe_resource(name, *, short_name, version, is_namespaced, kind):
+    """Return a row of `kubectl api-resources`."""
+    return f"{name} {short_name} {version} {json.dumps(is_namespaced)} {kind}"
 
 
-def kubectl(table=CORE, code=0, down="metrics.k8s.io"):
+CORE = describe_resource("namespaces", short_name="ns", version="v1", is_namespaced=False, kind="Namespace")
+APPS = describe_resource("deployments", short_name="deploy", version="apps/v1", is_namespaced=True, kind="Deployment")
+
+
+def fake_kubectl(table=CORE, code=0, down="metrics.k8s.io"):
     error = f"error: unable to retrieve the complete list of server APIs: {down}/v1beta1: stale" if code else ""
     return "sh", "-c", f'[ "$0" = get ] || {{ echo "{table}"; echo "{error}" >&2; exit {code}; }}; echo "listed $1"'
 
@@ -25,7 +32,7 @@ def run(script, *words):
     return subprocess.run(["sh", "-c", script, "x", *words], capture_output=True, text=True, check=False)
 
 
-def failing(program, call, counter):
+def make_fail(program, call, counter):
     """Return a shell function that fails at this call of the program."""
     return f'{program}() {{ echo >> {counter}; [ $(wc -l < {counter}) != {call} ] && {shutil.which(program)} "$@"; }}'
 
@@ -36,31 +43,40 @@ def test_the_look_script_fails_if_any_call_of_a_program_fails(tmp_path, program)
     (tmp_path / "created").touch()
     for call in itertools.count(1):
         counter = tmp_path / str(call)
-        done = run(failing(program, call, counter) + cluster_objects.LOOK, tmp_path, "p", "", *kubectl())
+        done = run(make_fail(program, call, counter) + cluster_objects.LOOK, tmp_path, "p", "", *fake_kubectl())
         if len(counter.read_text()) < call:
             break
         assert done.returncode, call
-    assert (done.returncode, done.stdout.splitlines()[-1]) == (0, "listed namespaces.v1.")
+    assert done.returncode == 0
+    assert done.stdout.splitlines()[-1] == "listed namespaces.v1."
 
 
-@pytest.mark.parametrize(("table", "code", "ends"), [(CORE, 1, 0), (APPS, 1, 1), (CORE, 137, 137), ("", 0, 1)])
+@pytest.mark.parametrize(
+    ("table", "code", "ends"),
+    [
+        pytest.param(CORE, 1, 0, id="another group is down"),
+        pytest.param(APPS, 1, 1, id="the core group is missing"),
+        pytest.param(CORE, 137, 137, id="kubectl is killed"),
+        pytest.param("", 0, 1, id="an empty list"),
+    ],
+)
 def test_a_partial_list_of_kinds_needs_the_core_group(table, code, ends):
-    assert run(cluster_objects.LOOK, "", "", "meta\tNamespace\t", *kubectl(table, code)).returncode == ends
+    assert run(cluster_objects.LOOK, "", "", "meta\tNamespace\t", *fake_kubectl(table, code)).returncode == ends
 
 
 @pytest.mark.parametrize(
     ("scope", "down", "ends"),
     [
-        ("meta\tNamespace", "shop.io", 0),
-        ("meta\tBook.shop.io,Namespace", "shop.io", 1),
-        ("meta\t*", "shop.io", 1),
-        ("meta\t*", "custom.metrics.k8s.io", 0),
-        ("optional\t*", "shop.io", 0),
-        ("meta\tNamespace", "", 1),
+        pytest.param("meta\tNamespace", "shop.io", 0, id="its kinds are not wanted"),
+        pytest.param("meta\tBook.shop.io,Namespace", "shop.io", 1, id="one of its kinds is wanted"),
+        pytest.param("meta\t*", "shop.io", 1, id="all kinds are wanted"),
+        pytest.param("meta\t*", "custom.metrics.k8s.io", 0, id="it only serves metrics"),
+        pytest.param("optional\t*", "shop.io", 0, id="the list is optional"),
+        pytest.param("meta\tNamespace", "", 1, id="the error names no group"),
     ],
 )
 def test_a_group_that_is_down_is_not_taken_for_empty(scope, down, ends):
-    assert run(cluster_objects.LOOK, "", "", f"{scope}\t", *kubectl(CORE, 1, down)).returncode == ends
+    assert run(cluster_objects.LOOK, "", "", f"{scope}\t", *fake_kubectl(CORE, 1, down)).returncode == ends
 
 
 def test_the_scripts_that_change_objects_fail_if_awk_fails(tmp_path):
@@ -87,21 +103,27 @@ def test_objects_that_cannot_be_read_do_not_count_as_given_to_their_managers(tmp
 
 
 def test_objects_of_many_shapes_get_their_managers_from_one_kubectl(tmp_path):
-    def shown(uid, managers):
+    def describe_object(uid, managers):
         body = {"data": {"a": '[{"manager":"runbook"}] \\ & \t'}, "metadata": {"managedFields": managers, "uid": uid}}
         return f"{uid}\t{json.dumps(managers)}\t{json.dumps(body)}\n"
 
     old = {uid: [{"manager": uid, "fieldsV1": {'k:{"port":80}': {}}}] for uid in "ab"}
-    (tmp_path / "live").write_text("".join(shown(uid, [{"manager": "runbook"}]) for uid in "abc"))
+    (tmp_path / "live").write_text("".join(describe_object(uid, [{"manager": "runbook"}]) for uid in "abc"))
     words = "\x1f".join(f"{uid}\x1f{json.dumps(managers)}" for uid, managers in old.items())
     (work := tmp_path / "list").write_text(f"manage\t{words}\t{{}}\n")
     fake = f'cd {tmp_path}; cat >"$0"; [ "$0" != get ] || cat live'
     assert run(cluster_objects.CHANGE, work, "sh", "-c", fake).returncode == 0
-    assert (tmp_path / "replace").read_text() == "".join(shown(*pair).split("\t")[2] for pair in old.items())
+    assert (tmp_path / "replace").read_text() == "".join(describe_object(*pair).split("\t")[2] for pair in old.items())
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("refused", "left_out"), [("nothing", set()), ("db-0", {"db-0", "db"})])
+@pytest.mark.parametrize(
+    ("refused", "left_out"),
+    [
+        pytest.param("nothing", set(), id="nothing is refused"),
+        pytest.param("db-0", {"db-0", "db"}, id="a held-back pod is refused"),
+    ],
+)
 def test_a_partial_run_starts_no_workload_without_its_held_back_pods(tmp_path, refused, left_out):
     made = pack_parcel(SHOP, WEB, *held_back())
     (tmp_path / "objects.gz").write_bytes(made)
@@ -117,13 +139,18 @@ def test_a_partial_run_starts_no_workload_without_its_held_back_pods(tmp_path, r
     assert set(item_names(made)) - created == left_out
 
 
-@pytest.mark.parametrize(("reason", "code"), [("NotFound", 0), ("Conflict", 1), ("Forbidden", 1)])
+@pytest.mark.parametrize(
+    ("reason", "code"),
+    [
+        pytest.param("NotFound", 0, id="already gone"),
+        pytest.param("Conflict", 1, id="changed meanwhile"),
+        pytest.param("Forbidden", 1, id="not permitted"),
+    ],
+)
 def test_an_object_that_the_garbage_collector_has_taken_is_no_refusal(tmp_path, reason, code):
     (work := tmp_path / "list").write_text("delete\t/path\t{}\n")
-    assert (
-        run(cluster_objects.CHANGE, work, "sh", "-c", f'echo "Error from server ({reason}): a" >&2; exit 1').returncode
-        == code
-    )
+    fake = f'echo "Error from server ({reason}): a" >&2; exit 1'
+    assert run(cluster_objects.CHANGE, work, "sh", "-c", fake).returncode == code
     assert (reason in (tmp_path / "list.refusals").read_text()) == bool(code)
 
 
@@ -154,20 +181,22 @@ def test_the_undo_names_an_object_whose_record_may_be_lost(tmp_path, fate):
     if "cut" in fate:
         assert create("[ ! -e asked ] || exit 9") == 9
     if fate not in ("cut", "cut and torn"):
-        assert create() == create() == 0
+        assert create() == 0
+        assert create() == 0, "the script can be repeated"
     if fate in ("emptied", "cut and torn"):
         record.write_text("" if fate == "emptied" else f"{item.script_name}\t{new['metadata']['uid'][:9]}")
     if fate == "removed":
         record.unlink()
-    look = run(cluster_objects.LOOK, tmp_path, "undo", "none", *kubectl())
+    look = run(cluster_objects.LOOK, tmp_path, "undo", "none", *fake_kubectl())
     assert look.returncode == 0
 
-    def beside(*live):
+    def look_with(*live):
         return cluster_objects.parse_objects(look.stdout + "".join(f"whole\t{json.dumps(one)}\n" for one in live))
 
-    assert (str(item.id) in undoing.describe_objection(beside(new))) == (fate != "overtaken")
-    assert not undoing.remaining(beside(new))
-    assert undoing.describe_objection(beside()) == undoing.describe_objection(beside(WEB)) == ""
+    assert (str(item.id) in undoing.describe_objection(look_with(new))) == (fate != "overtaken")
+    assert not undoing.remaining(look_with(new))
+    assert undoing.describe_objection(look_with()) == ""
+    assert undoing.describe_objection(look_with(WEB)) == ""
 
 
 @pytest.mark.parametrize("lanes", [pytest.param("1", id="one kubectl"), pytest.param("3", id="several")])
