@@ -61,7 +61,7 @@ def test_a_closed_run_repeats_nothing(responder: FakeDriver) -> None:
     assert "kube-proxy" not in said, "the run is closed"
 
 
-def since_snapshot(loss: Loss | None, why: str = "") -> RunLoss:
+def build_loss(loss: Loss | None, why: str = "") -> RunLoss:
     amount = add_gaps(Counted(loss), why) if loss else Uncounted(why)
     return RunLoss(data_loss.SINCE_SNAPSHOT, LossCount(amount), taken=SNAPSHOT["taken"])
 
@@ -69,10 +69,10 @@ def since_snapshot(loss: Loss | None, why: str = "") -> RunLoss:
 LOSSES = {
     "nothing": RunLoss("nothing"),
     "since-restore": RunLoss("since-restore"),
-    "not-counted": since_snapshot(None),
-    "unchanged": since_snapshot(Loss()),
-    "deleted": since_snapshot(Loss(310, 110, 63)),
-    "counted": since_snapshot(Loss(310, 110)),
+    "not-counted": build_loss(None),
+    "unchanged": build_loss(Loss()),
+    "deleted": build_loss(Loss(310, 110, 63)),
+    "counted": build_loss(Loss(310, 110)),
 }
 
 
@@ -85,9 +85,9 @@ def test_the_loss_in_one_sentence(case: str) -> None:
 def test_a_count_that_may_be_too_low_says_so(created: int, deleted: int) -> None:
     """The snapshot is from before an earlier restore, so revisions do not tell what changed since."""
     counts = Loss(created, 0, deleted)
-    said, why = loss_text.describe_loss(since_snapshot(counts, "earlier writes")).split("; not counted: ")
+    said, why = loss_text.describe_loss(build_loss(counts, "earlier writes")).split("; not counted: ")
     assert why == "earlier writes"
-    assert said != loss_text.describe_loss(since_snapshot(counts))
+    assert said != loss_text.describe_loss(build_loss(counts))
     golden(said)
 
 
@@ -95,7 +95,8 @@ def test_an_unverified_run_and_its_resume_tell_everything(responder: FakeDriver)
     gone = Finding("Pods", "", Severity.WARNS, "a pod starts", "wait")
     responder.findings["verify"] = [Finding("NodesReady", "", Severity.BLOCKS, "not ready"), gone]
     said = responder.runbook("run", str(responder.plan_path), "--yes", code=7).stderr.partition("not-verified")[2]
-    assert all(part in said for part in ("310", "daemonset kube-proxy", "argocd", UPGRADE, "9 s behind", gone.saw))
+    for part in ("310", "daemonset kube-proxy", "argocd", UPGRADE, "9 s behind", gone.saw):
+        assert part in said
     responder.findings["verify"] = [
         Finding("NodesReady", "", Severity.WARNS, "dead", "delete the node", data=ADVICE_FOR_LATER),
         Finding("Rbac", "m1", Severity.WARNS, "an odd role", "look"),

@@ -24,7 +24,7 @@ from tests.support.repair_plans import plan
 from tests.support.repair_quorum import quorum_findings, serving, status
 
 
-def replacing_m2(state, up=(1, 3), more=()):
+def replay_replacement_of_m2(state, up=(1, 3), more=()):
     whole = serving(3)
     answers = dict.fromkeys(whole, (Result(1),))
     answers |= {f"m{n}": (*whole[f"m{n}"][:4], status(*up), *whole[f"m{n}"][5:]) for n in up}
@@ -36,7 +36,7 @@ def replacing_m2(state, up=(1, 3), more=()):
 
 
 def test_a_repairs_reports_say_what_was_broken():
-    history = replacing_m2("complete")
+    history = replay_replacement_of_m2("complete")
     report = html.render_page(document.gather_contents(history.lines, history))
     assert "Repair of etcd" in report
     assert "Repair of etcd" in server.render_page(content.build_content(history, None))[0]
@@ -46,15 +46,21 @@ def test_a_repairs_reports_say_what_was_broken():
 
 
 def test_a_repairs_report_keeps_a_loss_that_was_warned_of():
-    history = replacing_m2("complete", more=[Finding("NewerData", "m2", Severity.WARNS, "has other writes")])
+    warning = Finding("NewerData", "m2", Severity.WARNS, "has other writes")
+    history = replay_replacement_of_m2("complete", more=[warning])
     assert "At most the writes that only m2 had" in html.render_page(document.gather_contents(history.lines, history))
 
 
 @pytest.mark.parametrize(
-    ("up", "said"), [((1, 3), "should still serve"), ((1, 2), "may have no quorum"), ((), "may still be down")]
+    ("up", "said"),
+    [
+        pytest.param((1, 3), "should still serve", id="the other two served"),
+        pytest.param((1, 2), "may have no quorum", id="the replaced member was part of the quorum"),
+        pytest.param((), "may still be down", id="no member served"),
+    ],
 )
 def test_a_halted_repair_says_whether_etcd_serves(up, said):
-    history = replacing_m2("halted", up)
+    history = replay_replacement_of_m2("halted", up)
     assert said in explanation.describe_meaning(history)
     halt = Halted(
         "halted", reference="step-failed", facts="a host\n" * 30, meaning=explanation.describe_meaning(history)
@@ -64,7 +70,8 @@ def test_a_halted_repair_says_whether_etcd_serves(up, said):
 
 def test_a_member_that_has_fallen_silent_is_not_counted_on():
     silent = step(3, "AddLearner-1", "UNKNOWN", {"m1": "unknown: no route"})
-    assert "may have no quorum" in explanation.describe_meaning(replay([*replacing_m2("halted").lines, silent]))
+    history = replay([*replay_replacement_of_m2("halted").lines, silent])
+    assert "may have no quorum" in explanation.describe_meaning(history)
 
 
 def test_a_lost_connection_is_told_once():
@@ -78,7 +85,10 @@ def test_a_damaged_disk_gets_no_tick_in_a_run():
     assert f"- {disk.saw}" in [one["text"] for one in document.build_timeline(lines, replay(lines))]
 
 
-@pytest.mark.parametrize(("count", "warnings"), [(3, 7), (32, 3)])
+@pytest.mark.parametrize(
+    ("count", "warnings"),
+    [pytest.param(3, 7, id="a few are listed one by one"), pytest.param(32, 3, id="many are grouped")],
+)
 def test_many_dead_workers_share_a_warning(count, warnings):
     names = [f"w{n}" for n in range(count)]
     found = [Finding("Reachable", w, Severity.WARNS, f"{w}:22: no answer", f"ssh {w}", data=DEAD_WORKER) for w in names]
@@ -97,7 +107,14 @@ def test_no_old_data_is_called_kept():
 
 
 @pytest.mark.parametrize("state", ["complete", "unverified"])
-@pytest.mark.parametrize("events", [(), ("finishing",), ("finishing", "closed")])
+@pytest.mark.parametrize(
+    "events",
+    [
+        pytest.param((), id="before finish"),
+        pytest.param(("finishing",), id="during finish"),
+        pytest.param(("finishing", "closed"), id="after finish"),
+    ],
+)
 def test_finish_does_not_claim_to_remove_old_data_that_never_was(state, events):
     bare = [finding_line(Finding("DataDirectory", h, Severity.WARNS, "", data=NO_OLD_DATA)) for h in HEADER["nodes"]]
     lines = [line("run", 0, **HEADER), *bare, step(1, "StopApiServers", "DONE"), step(2, "StartApiServers", "DONE")]
@@ -116,7 +133,14 @@ def test_one_host_with_old_data_is_a_way_back():
 
 
 @pytest.mark.parametrize("state", ["complete", "unverified", "halted"])
-@pytest.mark.parametrize("data", [{"salvaged": True}, {"no_way_back": True}, {}])
+@pytest.mark.parametrize(
+    "data",
+    [
+        pytest.param({"salvaged": True}, id="salvaged data"),
+        pytest.param({"no_way_back": True}, id="no way back"),
+        pytest.param({}, id="a rollback is possible"),
+    ],
+)
 def test_an_impossible_rollback_is_not_offered(state, data):
     found = finding_line(Finding("WayBack", "", Severity.WARNS, "", data=data))
     moved = line("state", 2, to=state, **{"from": "verifying"})
@@ -124,11 +148,19 @@ def test_an_impossible_rollback_is_not_offered(state, data):
     verbs = {
         one.verb for one in run_commands.advice_for_run(replay([line("run", 0, **HEADER), found, *started, moved]), "r")
     }
-    assert ("rollback" in verbs, bool(verbs & {"resume", "finish"})) == (not data, True)
+    assert ("rollback" in verbs) == (not data)
+    assert verbs & {"resume", "finish"}
 
 
 @pytest.mark.parametrize("check", ["WayBack", "KeptServer"])
-@pytest.mark.parametrize(("by", "data"), [("WhatIsLost", {"salvaged": True}), ("WayBack", NO_WAY_BACK), ("Clocks", {})])
+@pytest.mark.parametrize(
+    ("by", "data"),
+    [
+        pytest.param("WhatIsLost", {"salvaged": True}, id="salvaged data"),
+        pytest.param("WayBack", NO_WAY_BACK, id="no way back"),
+        pytest.param("Clocks", {}, id="a rollback is possible"),
+    ],
+)
 def test_nothing_is_advised_for_an_impossible_rollback(check, by, data):
     first = Finding(by, "", Severity.WARNS, "old data", data=data)
     advice = Finding(check, "m1", Severity.WARNS, "no etcd program", "install it")

@@ -105,7 +105,7 @@ def test_a_question_that_fails_leaves_the_objects_in_doubt(tmp_path):
     assert hazards["jobs"]["names"] == [JOB]
 
 
-@pytest.mark.parametrize("name", [VOLUME, JOB])
+@pytest.mark.parametrize("name", [pytest.param(VOLUME, id="a volume"), pytest.param(JOB, id="a Job")])
 def test_each_edit_is_in_the_result_with_a_task(name):
     history = replay_restore(choose(BEFORE, SINCE))
     (task,) = (task for task in list_tasks(history, "after-edit") if name in task["why"])

@@ -53,12 +53,12 @@ def test_the_schema_is_valid_and_has_the_programs_words() -> None:
 @pytest.mark.parametrize(
     ("change", "good"),
     [
-        ({}, True),
-        ({"added-later": 1}, True),
-        ({"event": "begun-to-stop"}, False),
-        ({"message": ""}, False),
-        ({"steps": None}, False),
-        ({"hosts": "m1"}, False),
+        pytest.param({}, True, id="a valid event"),
+        pytest.param({"added-later": 1}, True, id="a field of a later release"),
+        pytest.param({"event": "begun-to-stop"}, False, id="an unknown event"),
+        pytest.param({"message": ""}, False, id="an empty message"),
+        pytest.param({"steps": None}, False, id="a missing field"),
+        pytest.param({"hosts": "m1"}, False, id="a wrong type"),
     ],
 )
 def test_a_program_that_uses_the_schema_notices_faults(change: dict[str, Any], good: bool) -> None:

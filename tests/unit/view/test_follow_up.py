@@ -21,14 +21,14 @@ from tests.support.healthy_cluster import PLAN, RUN_INPUTS, findings
 KUBECTL = "kubectl --kubeconfig /etc/kubernetes/admin.conf"
 
 
-def workload(name, *host_paths, **labels):
+def make_workload(name, *host_paths, **labels):
     namespace, _, name = name.partition("/")
     volumes = [{"name": "a", "configMap": {}}, *({"hostPath": {"path": path}} for path in host_paths)]
     metadata = {"namespace": namespace, "name": name, "labels": labels}
     return {"metadata": metadata, "spec": {"template": {"spec": {"volumes": volumes}}}}
 
 
-def looked(daemon_sets=(), deployments=(), addresses=("10.0.1.10",), failing=()):
+def run_check(daemon_sets=(), deployments=(), addresses=("10.0.1.10",), failing=()):
     answers = {
         add_ons.DAEMON_SETS: json.dumps({"kind": "DaemonSetList", "items": daemon_sets}),
         add_ons.GITOPS_DEPLOYMENTS: json.dumps({"kind": "DeploymentList", "items": deployments}),
@@ -47,26 +47,28 @@ def looked(daemon_sets=(), deployments=(), addresses=("10.0.1.10",), failing=())
 
 FULL = {
     "daemon_sets": [
-        workload("kube-system/kube-proxy", "/run/xtables.lock"),
-        workload("calico-system/calico-node", "/etc/cni/net.d", "/opt/cni/bin"),
-        workload("monitoring/node-exporter", "/"),
-        workload("kube-system/--all", "/etc/cni/net.d"),
+        make_workload("kube-system/kube-proxy", "/run/xtables.lock"),
+        make_workload("calico-system/calico-node", "/etc/cni/net.d", "/opt/cni/bin"),
+        make_workload("monitoring/node-exporter", "/"),
+        make_workload("kube-system/--all", "/etc/cni/net.d"),
     ],
     "deployments": [
-        *(workload(f"gitops/{name}", **{add_ons.PART_OF: "argocd"}) for name in ("server", "redis")),
-        workload("shop/web"),
+        *(make_workload(f"gitops/{name}", **{add_ons.PART_OF: "argocd"}) for name in ("server", "redis")),
+        make_workload("shop/web"),
     ],
     "addresses": ("10.0.1.10", "10.0.9.9"),
 }
 
 
 def test_a_cluster_without_add_ons_needs_nothing():
-    assert list_follow_up_tasks(PLAN, RUN_INPUTS, looked().data) == []
+    assert list_follow_up_tasks(PLAN, RUN_INPUTS, run_check().data) == []
 
 
-@pytest.mark.parametrize("failing", [(), ("m1", "m3")])
+@pytest.mark.parametrize(
+    "failing", [pytest.param((), id="all hosts answer"), pytest.param(("m1", "m3"), id="one host answers")]
+)
 def test_each_add_on_that_was_found_gets_a_follow_up_task(failing):
-    *certain, address = list_follow_up_tasks(PLAN, RUN_INPUTS, looked(**FULL, failing=failing).data)
+    *certain, address = list_follow_up_tasks(PLAN, RUN_INPUTS, run_check(**FULL, failing=failing).data)
     assert [(todo["when"], todo["command"]) for todo in certain] == [
         ("", f"{KUBECTL} -n kube-system rollout restart daemonset kube-proxy"),
         ("", f"{KUBECTL} -n calico-system rollout restart daemonset calico-node"),
@@ -77,15 +79,22 @@ def test_each_add_on_that_was_found_gets_a_follow_up_task(failing):
 
 
 def test_without_an_answer_every_item_has_its_condition():
-    work = list_follow_up_tasks(PLAN, RUN_INPUTS, looked(**FULL, failing=("m1", "m2", "m3")).data)
+    work = list_follow_up_tasks(PLAN, RUN_INPUTS, run_check(**FULL, failing=("m1", "m2", "m3")).data)
     assert work == list_follow_up_tasks(PLAN, RUN_INPUTS)
     assert [bool(todo["when"]) for todo in work] == [True] * 4
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("cluster", "count"), [(FULL, 4), ({}, 0), ({"failing": ("m1", "m2", "m3")}, 4)])
+@pytest.mark.parametrize(
+    ("cluster", "count"),
+    [
+        pytest.param(FULL, 4, id="with add-ons"),
+        pytest.param({}, 0, id="without add-ons"),
+        pytest.param({"failing": ("m1", "m2", "m3")}, 4, id="no host answers"),
+    ],
+)
 def test_every_screen_and_page_has_the_same_items(cluster, count, tmp_path, monkeypatch):
-    finding = looked(**cluster)
+    finding = run_check(**cluster)
     responder = FakeDriver(tmp_path, monkeypatch)
     responder.findings["verify"] = [finding]
     result = responder.runbook("run", str(responder.plan_path), "--yes").stdout
@@ -99,20 +108,25 @@ def test_every_screen_and_page_has_the_same_items(cluster, count, tmp_path, monk
         LexborHTMLParser(responder.runbook("report", "--output", "html").stdout).body.text(),
         " ".join(text for item in make_content_reader(run)().parts["next"] for text in item),
     )
-    for text in map(letters, shown):
+    for text in map(keep_letters, shown):
         assert ("daemonsetkubeproxy" in text) == bool(count)
         for todo in work:
-            assert letters(describe_task(todo)) in text
-            assert letters(todo["command"]) in text
+            assert keep_letters(describe_task(todo)) in text
+            assert keep_letters(todo["command"]) in text
 
 
-def letters(text):
-    """Without the marks and line breaks that differ between formats."""
+def keep_letters(text):
+    """Drop the marks and line breaks that differ between formats."""
     return "".join(filter(str.isalnum, text))
 
 
 @pytest.mark.parametrize(
-    ("state", "discards", "told"), [("complete", True, True), ("complete", False, False), ("rolled-back", True, False)]
+    ("state", "discards", "told"),
+    [
+        pytest.param("complete", True, True, id="writes are discarded"),
+        pytest.param("complete", False, False, id="nothing is discarded"),
+        pytest.param("rolled-back", True, False, id="the repair is rolled back"),
+    ],
 )
 def test_clients_are_restarted_after_a_repair_that_gives_a_history_up(state, discards, told):
     history = RunHistory(

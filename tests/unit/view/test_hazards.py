@@ -39,9 +39,13 @@ SERVED_NOW = {
 NAMES = ("payout", "pv-erased", "pv-orphan", "contractor", "csi-on-w1", "w-new", "1.9")
 
 
-def serve(objects):
+def format_key_listing(objects, *, revision):
     rows = [name.replace("/", f" {created} {changed} ", 1) for name, (created, changed) in objects.items()]
-    return change_answer(key_listing.LIST_SCRIPT, fixed_answer("\n".join(["plain", *rows, "page 99 1 end 1 x"])), "m1")
+    return "\n".join(["plain", *rows, f"page {revision} 1 end 1 x"])
+
+
+def serve(objects):
+    return change_answer(key_listing.LIST_SCRIPT, fixed_answer(format_key_listing(objects, revision=99)), "m1")
 
 
 @pytest.fixture(scope="module")

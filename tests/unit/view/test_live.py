@@ -34,51 +34,55 @@ def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     everywhere(monkeypatch, "runbook.operate.consent.checking.inspect", lambda *_a, **_k: [])
 
 
-def view(plan_: Plan, width: int = 120, height: int = 40) -> tuple[LiveView, Console, io.StringIO]:
+def open_view(plan_: Plan, width: int = 120, height: int = 40) -> tuple[LiveView, Console, io.StringIO]:
     out = io.StringIO()
     console = Console(file=out, force_terminal=True, width=width, height=height, _environ={})
     live = LiveView(out, console)
     return live, console, out
 
 
-def drawn(live: LiveView, console: Console) -> str:
+def draw_with_colours(live: LiveView, console: Console) -> str:
     with console.capture() as capture:
         console.print(live.view())
     return capture.get()
 
 
-def plainly(live: LiveView, width: int = 120, height: int = 40) -> list[str]:
+def draw_plain_rows(live: LiveView, width: int = 120, height: int = 40) -> list[str]:
     console = Console(file=io.StringIO(), width=width, height=height, _environ={})
     with console.capture() as capture:
         console.print(live.view())
     return [line.rstrip() for line in capture.get().splitlines()]
 
 
-def lines_until(step: str, state: str) -> tuple[Simulation, int]:
+def require_complete_run() -> Simulation:
     simulation = Simulation(plan(3))
     assert simulation.session("forward") == "complete"
-    at = next(i for i, one in enumerate(simulation.lines) if one.get("step") == step and one.get("to") == state)
-    return simulation, at + 1
+    return simulation
+
+
+def count_lines_until(simulation: Simulation, step: str, state: str) -> int:
+    return next(i for i, one in enumerate(simulation.lines, 1) if one.get("step") == step and one.get("to") == state)
 
 
 def test_finish_does_not_draw_the_steps_of_the_outage_again(tmp_path, monkeypatch) -> None:
     responder = FakeDriver(tmp_path, monkeypatch)
     run = responder.restore()
     responder.runbook("finish", "--yes")
-    live, _, _ = view(responder.plan)
+    live, _, _ = open_view(responder.plan)
     live.start(RunStart(responder.plan, PROCEDURE, run.id, run.read_lines()))
     live.stop(None, replay(run.read_lines()))
-    assert "Stop etcd" not in "".join(plainly(live))
+    assert "Stop etcd" not in "".join(draw_plain_rows(live))
 
 
 def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
-    simulation, until = lines_until("StopEtcd", "ACTING")
-    live, _, out = view(plan(3))
+    simulation = require_complete_run()
+    until = count_lines_until(simulation, "StopEtcd", "ACTING")
+    live, _, out = open_view(plan(3))
     live.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
         for one in simulation.lines[: until + 1]:
             live(one)
-        rows = plainly(live)
+        rows = draw_plain_rows(live)
     finally:
         live.stop(None, replay(simulation.lines))
     assert re.fullmatch(r"OUTAGE [\w. ]+ · waiting for m\d: .*", rows[0])
@@ -94,8 +98,9 @@ def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("width", [60, 80, 120, 200])
 def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
-    simulation, until = lines_until("StopEtcd", "ACTING")
-    live, _, _ = view(plan(3), width)
+    simulation = require_complete_run()
+    until = count_lines_until(simulation, "StopEtcd", "ACTING")
+    live, _, _ = open_view(plan(3), width)
     live.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
         for one in simulation.lines[:until]:
@@ -104,7 +109,7 @@ def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
             actions = StopEtcd().do(Target(plan(3), RunInputs(RUN), node))
             running = {"action": format_for_journal(actions[-1]), "key": f"StopEtcd.do.1.9.{len(actions) - 1}"}
             live({**simulation.lines[0], "event": "begin", "step": "StopEtcd", "host": node.name, **running})
-        rows = plainly(live, width)
+        rows = draw_plain_rows(live, width)
     finally:
         live.stop(None, replay([]))
     assert max(map(len, rows)) <= width
@@ -119,8 +124,9 @@ def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
 
 @pytest.mark.slow
 def test_the_last_drawing_stays_and_says_how_it_ended() -> None:
-    simulation, _ = lines_until("VerifyCluster", "DONE")
-    live, _, out = view(plan(3))
+    simulation = require_complete_run()
+    assert any(one.get("step") == "VerifyCluster" and one.get("to") == "DONE" for one in simulation.lines)
+    live, _, out = open_view(plan(3))
     live.start(RunStart(plan(3), PROCEDURE, RUN))
     for one in simulation.lines:
         live(one)
@@ -133,7 +139,7 @@ def test_the_last_drawing_stays_and_says_how_it_ended() -> None:
 
 def test_marks_have_colours_and_hosts_no_markup() -> None:
     nasty = replace(plan(1), workers=(Worker("[red]w[/red]"),))
-    live, console, out = view(nasty)
+    live, console, out = open_view(nasty)
     live.start(RunStart(nasty, PROCEDURE, "[bold]run"))
     try:
         base = {"seq": 1, "at": "2026-04-09T14:00:10.000000Z", "epoch": 1}
@@ -148,8 +154,8 @@ def test_marks_have_colours_and_hosts_no_markup() -> None:
                 "saw": {"m1": "no: [blink]\x1b[2Jx[/blink]"},
             }
         )
-        text = drawn(live, console)
-        rows = plainly(live)
+        text = draw_with_colours(live, console)
+        rows = draw_plain_rows(live)
     finally:
         live.stop(None, replay([]))
     assert "\x1b[1;31m✗" in text
@@ -159,13 +165,21 @@ def test_marks_have_colours_and_hosts_no_markup() -> None:
     assert "[blink]" in out.getvalue()
 
 
-@pytest.mark.parametrize("size", [(40, 10), (60, 14), (80, 24), (200, 60)])
+@pytest.mark.parametrize(
+    "size",
+    [
+        pytest.param((40, 10), id="tiny"),
+        pytest.param((60, 14), id="small"),
+        pytest.param((80, 24), id="standard"),
+        pytest.param((200, 60), id="large"),
+    ],
+)
 def test_the_live_view_fits_the_terminal(size: tuple[int, int]) -> None:
     many = replace(plan(5), workers=tuple(Worker(f"worker-{i:02}.example.internal") for i in range(20)))
-    live, _, _ = view(many, *size)
+    live, _, _ = open_view(many, *size)
     live.start(RunStart(many, PROCEDURE, RUN))
     try:
-        rows = plainly(live, *size)
+        rows = draw_plain_rows(live, *size)
     finally:
         live.stop(None, replay([]))
     assert max(map(len, rows)) <= size[0]
@@ -174,7 +188,7 @@ def test_the_live_view_fits_the_terminal(size: tuple[int, int]) -> None:
 
 
 def test_a_view_that_fails_stops_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    live, _, out = view(plan(1))
+    live, _, out = open_view(plan(1))
     live.start(RunStart(plan(1), PROCEDURE, RUN))
     everywhere(monkeypatch, "runbook.view.progress.layout.build_table", lambda *_: 1 / 0)
     live({"event": "step"})
@@ -203,7 +217,7 @@ def test_an_absent_host_has_done_nothing_until_it_is_back() -> None:
 # Folding.
 
 
-def table_of(states: str) -> list[StepRow]:
+def build_rows(states: str) -> list[StepRow]:
     """Steps by their states' first letters: d(one), a(cting), p(ending), u(ndoing), U(NDONE)."""
     names = {"d": "DONE", "a": "ACTING", "p": "PENDING", "u": "UNDOING", "U": "UNDONE", "f": "FAILED"}
     return [StepRow(i, StopEtcd(), (), names[state]) for i, state in enumerate(states, start=1)]
@@ -212,41 +226,38 @@ def table_of(states: str) -> list[StepRow]:
 @pytest.mark.parametrize(
     ("states", "room", "wanted"),
     [
-        ("ddddappp", 8, "1 2 3 4 5 6 7 8"),
-        ("ddddappp", 7, "1-2 3 4 5 6 7 8"),
-        ("ddddappp", 5, "1-4 5 6 7 8"),
-        ("ddddappp", 4, "1-4 5 6 7-8"),
-        ("ddddappp", 3, "1-4 5 6-8"),
-        ("ddddappp", 1, "1-4 5 6-8"),
-        ("dddddddd", 3, "1-6 7 8"),
-        ("dddfpppp", 4, "1-3 4 5 6-8"),
-        ("ddddduUU", 6, "1-2 3 4 5 6 7-8"),
-        ("ddddduUp", 4, "1-4 5 6 7-8"),
-        ("apppppp", 3, "1 2 3-7"),
+        pytest.param("ddddappp", 8, "1 2 3 4 5 6 7 8", id="room for all"),
+        pytest.param("ddddappp", 7, "1-2 3 4 5 6 7 8", id="one line too few"),
+        pytest.param("ddddappp", 5, "1-4 5 6 7 8", id="all finished steps fold"),
+        pytest.param("ddddappp", 4, "1-4 5 6 7-8", id="then later steps fold"),
+        pytest.param("ddddappp", 3, "1-4 5 6-8", id="all other steps fold"),
+        pytest.param("ddddappp", 1, "1-4 5 6-8", id="the current step keeps its line without room"),
+        pytest.param("dddddddd", 3, "1-6 7 8", id="all steps are done"),
+        pytest.param("dddfpppp", 4, "1-3 4 5 6-8", id="a failed step keeps its line"),
+        pytest.param("ddddduUU", 6, "1-2 3 4 5 6 7-8", id="an undo folds the undone steps first"),
+        pytest.param("ddddduUp", 4, "1-4 5 6 7-8", id="an undo folds undone and pending steps together"),
+        pytest.param("apppppp", 3, "1 2 3-7", id="the first step is acting"),
     ],
 )
 def test_steps_that_are_over_are_folded_first(states: str, room: int, wanted: str) -> None:
-    lines = fold_steps(table_of(states), room)
+    lines = fold_steps(build_rows(states), room)
     shown = [f"{x.rows[0].number}-{x.rows[-1].number}" if isinstance(x, FoldedSteps) else str(x.number) for x in lines]
     assert " ".join(shown) == wanted
 
 
 def test_steps_that_never_started_are_folded_at_the_end() -> None:
-    lines = fold_steps(table_of("Upppp"), 20, over=True)
+    lines = fold_steps(build_rows("Upppp"), 20, over=True)
     assert [isinstance(one, FoldedSteps) for one in lines] == [False, True]
-    assert len(fold_steps(table_of("ddfpp"), 20, over=True)) == 4
+    assert len(fold_steps(build_rows("ddfpp"), 20, over=True)) == 4
 
 
 # What the run does now.
 
 
-def board_at(step: str, state: str) -> Tracker:
-    simulation, until = lines_until(step, state)
-    return Tracker(plan(3), PROCEDURE, simulation.lines[:until])
-
-
 def test_an_unreachable_host_is_named_and_nothing_else_is_waited_for(monkeypatch: pytest.MonkeyPatch) -> None:
-    board = board_at("StopEtcd", "ACTING")
+    simulation = require_complete_run()
+    until = count_lines_until(simulation, "StopEtcd", "ACTING")
+    board = Tracker(plan(3), PROCEDURE, simulation.lines[:until])
     base = {"seq": 1, "epoch": 1, "at": "2026-04-09T14:00:10+00:00", "step": "StopEtcd", "host": "m3"}
     board.take({**base, "event": "begin", "key": "StopEtcd.do.1.9.1", "action": "x"})
     now = replay(board.lines).known_until
@@ -280,19 +291,20 @@ def test_an_upload_tells_how_far_the_slowest_is() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("step", ["StageSnapshot", "StopEtcd"])
 def test_a_question_mark_shows_what_ctrl_c_would_do(step: str) -> None:
-    simulation, until = lines_until(step, "ACTING")
+    simulation = require_complete_run()
+    until = count_lines_until(simulation, step, "ACTING")
     effect = explain_interruption(replay(simulation.lines[:until]), RUN)[0]
     golden(effect)
-    live, _, _ = view(plan(3))
+    live, _, _ = open_view(plan(3))
     live.start(RunStart(plan(3), PROCEDURE, RUN))
     try:
         for one in simulation.lines[:until]:
             live(one)
-        assert not any(effect in row for row in plainly(live))
+        assert not any(effect in row for row in draw_plain_rows(live))
         live.pressed("?")
-        rows = plainly(live)
+        rows = draw_plain_rows(live)
         live.pressed("?")
-        assert not any(effect in row for row in plainly(live))
+        assert not any(effect in row for row in draw_plain_rows(live))
     finally:
         live.stop(None, replay([]))
     halted = {**simulation.lines[0], "event": "state", "to": "halted", "why": "interrupted"}
@@ -326,7 +338,7 @@ def test_a_rollback_that_only_prepares_is_no_outage() -> None:
     simulation.session("forward")
     before = len(simulation.lines)
     assert simulation.session("backward") == "rolled-back"
-    live, _, _ = view(plan(3))
+    live, _, _ = open_view(plan(3))
     live.start(RunStart(plan(3), PROCEDURE, RUN, simulation.lines[:before]))
     first = []
     try:
@@ -334,7 +346,7 @@ def test_a_rollback_that_only_prepares_is_no_outage() -> None:
             if one.get("step") == "StopApiServers":
                 break
             live(one)
-            first.append(plainly(live)[0])
+            first.append(draw_plain_rows(live)[0])
     finally:
         live.stop(None, replay([]))
     assert len(first) > 10
@@ -346,20 +358,20 @@ def test_a_rollback_that_only_prepares_is_no_outage() -> None:
 @pytest.mark.parametrize(
     ("state", "command", "wanted"),
     [
-        ("halted", "resume", "resuming"),
-        ("halted", "rollback", "rolling back"),
-        ("unverified", "resume", "resuming"),
-        ("stuck", "rollback", "rolling back"),
-        ("preparing", "run", "preparing"),
+        pytest.param("halted", "resume", "resuming", id="resume after a halt"),
+        pytest.param("halted", "rollback", "rolling back", id="rollback after a halt"),
+        pytest.param("unverified", "resume", "resuming", id="resume of an unverified run"),
+        pytest.param("stuck", "rollback", "rolling back", id="rollback of a stuck run"),
+        pytest.param("preparing", "run", "preparing", id="a new run"),
     ],
 )
 def test_the_state_before_a_command_is_not_shown_while_it_works(state: str, command: str, wanted: str) -> None:
     base = {"seq": 1, "epoch": 1, "at": "2026-04-09T14:00:10+00:00"}
     earlier_lines = [{**base, "event": "state", "from": "outage", "to": state}]
-    live, _, _ = view(plan(3))
+    live, _, _ = open_view(plan(3))
     live.start(RunStart(plan(3), PROCEDURE, RUN, earlier_lines))
     try:
         live({**base, "event": "engine", "command": command})
-        assert plainly(live)[0].startswith(f"{wanted}, ")
+        assert draw_plain_rows(live)[0].startswith(f"{wanted}, ")
     finally:
         live.stop(None, replay([]))

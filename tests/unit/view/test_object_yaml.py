@@ -36,7 +36,18 @@ def test_documents_load_as_the_same_objects_and_are_safe_for_a_terminal(dumper: 
     assert text.replace("\n", "").isprintable()
 
 
-@pytest.mark.parametrize("text", ["y", "N", "1e3", "0o7", "089", "0B1", "1_000"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        pytest.param("y", id="a short yes"),
+        pytest.param("N", id="a short no"),
+        pytest.param("1e3", id="an exponent without a point"),
+        pytest.param("0o7", id="an octal number"),
+        pytest.param("089", id="a leading zero"),
+        pytest.param("0B1", id="a binary number"),
+        pytest.param("1_000", id="a number with an underscore"),
+    ],
+)
 def test_a_string_is_quoted_if_only_kubectl_would_read_it_as_another_type(text: str) -> None:
     assert format_yaml({text: text}) == f'"{text}": "{text}"\n'
 

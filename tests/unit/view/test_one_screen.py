@@ -63,7 +63,7 @@ DEAD = (
 )
 
 
-def plan_from_latest(end: float) -> Plan:
+def build_plan_from_latest(end: float) -> Plan:
     """A team's plan, after its snapshot was built from a shipped log that ends then."""
     report = RecoveryReport(revision=51, complete=False)
     saw = (
@@ -79,43 +79,55 @@ def plan_from_latest(end: float) -> Plan:
     )
 
 
-def prompt(plan: Plan, inputs: RunInputs, found: list[Finding], skip: tuple[str, ...] = ()) -> list[str]:
-    """The terminal's rows from the typed command to the cursor."""
-    assert not finding_text.blocking_groups(found)
+def render_prompt(plan: Plan, inputs: RunInputs, found: list[Finding], skip: tuple[str, ...] = ()) -> list[str]:
+    """Return the lines from the typed command to the cursor."""
     text = format_announcement(plan, (), skip, SCREEN) + consent.render(plan, inputs, found, screen=SCREEN)
-    lines = ["$ runbook run restore.yaml", *text.splitlines(), "", "Type prod to continue:"]
+    return ["$ runbook run restore.yaml", *text.splitlines(), "", "Type prod to continue:"]
+
+
+def assert_only_commands_are_too_wide(lines: list[str]) -> None:
     too_wide = [line for line in lines if len(line) > SCREEN.columns]
     assert all(line.startswith("  runbook ") for line in too_wide), "only the terminal may break a command"
-    golden(re.sub(r"(?m)^(Age +).*\(", r"\1AGE (", "\n".join(lines)))
+
+
+def mask_age(lines: list[str]) -> str:
+    return re.sub(r"(?m)^(Age +).*\(", r"\1AGE (", "\n".join(lines))
+
+
+def wrap_like_a_terminal(lines: list[str]) -> list[str]:
     return [line[at : at + SCREEN.columns] for line in lines for at in range(0, len(line) or 1, SCREEN.columns)]
 
 
-def flat(lines: list[str]) -> str:
+def flatten(lines: list[str]) -> str:
     return " ".join(" ".join(lines).split())
 
 
-def warnings_of(found: list[Finding]) -> dict[str, Finding]:
+def index_warnings(found: list[Finding]) -> dict[str, Finding]:
     return {finding.reference: finding for finding in found if finding.severity is Severity.WARNS}
 
 
 @pytest.mark.slow
 def test_a_dead_cluster_takes_thirty_lines_and_the_other_views_keep_the_rest(monkeypatch) -> None:
     find_on_disks(monkeypatch, lambda *_: None)
-    plan = plan_from_latest(time.time() - 95)
+    plan = build_plan_from_latest(time.time() - 95)
     found = findings(OLD_ETCD, *DEAD, plan=plan)
-    warnings = warnings_of(found)
-    lines = prompt(plan, RUN_INPUTS, found)
+    warnings = index_warnings(found)
+    assert not finding_text.blocking_groups(found)
+    prompt = render_prompt(plan, RUN_INPUTS, found)
+    assert_only_commands_are_too_wide(prompt)
+    golden(mask_age(prompt))
+    lines = wrap_like_a_terminal(prompt)
     assert len(lines) <= 30
-    assert warnings["way-back"].saw in flat(lines[-SCREEN.lines :])
-    assert "invoice-1" in flat(lines)
-    assert "nodes/m1" not in flat(lines)
+    assert warnings["way-back"].saw in flatten(lines[-SCREEN.lines :])
+    assert "invoice-1" in flatten(lines)
+    assert "nodes/m1" not in flatten(lines)
 
     minor = [finding for finding in warnings.values() if finding.rank is Rank.MINOR]
     assert {finding.reference for finding in minor} == {"etcd-version", "bump", "webhook-url-missing"}
-    assert not any(finding.saw in flat(lines) for finding in minor)
+    assert not any(finding.saw in flatten(lines) for finding in minor)
     result = PreflightResult(plan, RUN_INPUTS, found)
-    dry_run = flat(checked.render(plan, RUN_INPUTS, RESTORE, result).splitlines())
-    log = flat(describe_findings(found, brief=False))
+    dry_run = flatten(checked.render(plan, RUN_INPUTS, RESTORE, result).splitlines())
+    log = flatten(describe_findings(found, brief=False))
     for text in (dry_run, log):
         assert all(text.index(finding.saw) < text.index(warnings["way-back"].saw) for finding in minor)
     assert all(name in dry_run for name in ("prod-20270104t045114z-49c1", "invoice-1"))
@@ -125,22 +137,27 @@ def test_a_dead_cluster_takes_thirty_lines_and_the_other_views_keep_the_rest(mon
 @pytest.mark.slow
 def test_after_log_shipping_has_stopped_the_newer_data_is_nearest_to_the_question() -> None:
     end = int(time.time()) - 642
-    plan = plan_from_latest(end)
+    plan = build_plan_from_latest(end)
     inputs = replace(RUN_INPUTS, ignored_checks=("disks-work", "disk-space"))
     unreadable_disks = change_answer(
         READ_DISKS_SCRIPT, fixed_answer("202 4096 1572864 76831 3085148 3085020 rw / disk-m2\n")
     )
     later_writes = change_answer(LAST_WRITE_SCRIPT, fixed_answer(f"{end + 631}\n"), on="")
     found = findings(OLD_ETCD, CASES["accident"], unreadable_disks, later_writes, plan=plan, inputs=inputs)
-    warnings = warnings_of(found)
-    lines = prompt(plan, inputs, found, skip=(PAUSE,))
+    warnings = index_warnings(found)
+    assert not finding_text.blocking_groups(found)
+    prompt = render_prompt(plan, inputs, found, skip=(PAUSE,))
+    assert_only_commands_are_too_wide(prompt)
+    golden(mask_age(prompt))
+    lines = wrap_like_a_terminal(prompt)
     assert len(lines) <= 55
-    last_screen = flat(lines[-SCREEN.lines :])
+    last_screen = flatten(lines[-SCREEN.lines :])
     newer = warnings["followed-log-end"]
     assert last_screen.rpartition("! ")[2].startswith(f"{newer.saw} do: {newer.do}")
     assert warnings["restore-needed"].saw in last_screen
     places = [
-        flat(lines).index(warnings[reference].saw[:40]) for reference in ("disks-work", "disk-space", "restore-needed")
+        flatten(lines).index(warnings[reference].saw[:40])
+        for reference in ("disks-work", "disk-space", "restore-needed")
     ]
     assert max(places) == places[-1]
     rows = last_screen.partition("Newer data")[2].partition("Restore this cluster?")[0]
@@ -150,7 +167,7 @@ def test_after_log_shipping_has_stopped_the_newer_data_is_nearest_to_the_questio
 
 @pytest.mark.slow
 def test_the_gravest_warning_stands_below_a_long_table_whatever_its_rank() -> None:
-    plan = plan_from_latest(time.time() - 95)
+    plan = build_plan_from_latest(time.time() - 95)
     loss = [finding for finding in findings(CASES["accident"], plan=plan) if finding.check == "WhatIsLost"]
     nodes = [
         replace(PLAN.nodes[0], name=f"m{number}", host=f"control-plane-{number}.prod.eu-central-1.example.com")
@@ -161,7 +178,7 @@ def test_the_gravest_warning_stands_below_a_long_table_whatever_its_rank() -> No
     for rank in list(Rank)[1:]:
         warning = Finding("Any", "m2", Severity.WARNS, "<grave> " + "word " * 25, "word " * 25, rank=rank)
         lines = [*consent.render(plan, RUN_INPUTS, [warning, *loss], screen=SCREEN).splitlines(), "", "Type prod:"]
-        assert "<grave>" in flat(lines[-SCREEN.lines :]), rank
+        assert "<grave>" in flatten(lines[-SCREEN.lines :]), rank
 
 
 def test_warnings_stand_by_rank_and_only_minor_ones_are_left_out() -> None:
@@ -188,7 +205,12 @@ def test_no_check_makes_all_its_warnings_minor() -> None:
 
 
 @pytest.mark.parametrize(
-    ("stored", "rank"), [("data", Rank.DATA), ("", Rank.UNRANKED), ("of-a-later-release", Rank.UNRANKED)]
+    ("stored", "rank"),
+    [
+        pytest.param("data", Rank.DATA, id="a known rank"),
+        pytest.param("", Rank.UNRANKED, id="no rank"),
+        pytest.param("of-a-later-release", Rank.UNRANKED, id="a rank of a later release"),
+    ],
 )
 def test_a_journalled_warning_keeps_a_known_rank(stored: str, rank: Rank) -> None:
     assert CheckResult({}, severity="warns", rank=stored).finding.rank is rank
@@ -196,25 +218,35 @@ def test_a_journalled_warning_keeps_a_known_rank(stored: str, rank: Rank) -> Non
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("age", "until", "warns"), [(2 * DAY - 600, "", False), (2 * DAY + 600, "", True), (40 * DAY, "51", False)]
+    ("age", "until", "warns"),
+    [
+        pytest.param(2 * DAY - 600, "", False, id="just under two days"),
+        pytest.param(2 * DAY + 600, "", True, id="just over two days"),
+        pytest.param(40 * DAY, "51", False, id="a chosen revision is never old"),
+    ],
 )
 def test_the_end_of_a_log_is_old_after_two_days(age: int, until: str, warns: bool) -> None:
-    plan = plan_from_latest(time.time() - age)
+    plan = build_plan_from_latest(time.time() - age)
     plan = replace(plan, snapshot=replace(plan.snapshot, recovery=replace(plan.snapshot.recovery, until=until)))
     found = findings(plan=plan)
     assert not finding_text.blocking_groups(found)
-    ranks = [finding.rank for reference, finding in warnings_of(found).items() if reference == "source-old"]
+    ranks = [finding.rank for reference, finding in index_warnings(found).items() if reference == "source-old"]
     assert ranks == ([Rank.DATA] if warns else [])
     assert ("source-old" in consent.render(plan, RUN_INPUTS, found, screen=SCREEN)) is warns
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("choice", "warns"), [("?latest=verified", True), ("?at=2030-01-01T00:00:00Z", True), ("/etcd.db.zst", False)]
+    ("choice", "warns"),
+    [
+        pytest.param("?latest=verified", True, id="the latest snapshot"),
+        pytest.param("?at=2030-01-01T00:00:00Z", True, id="selected by time"),
+        pytest.param("/etcd.db.zst", False, id="named by the plan"),
+    ],
 )
 def test_only_a_selected_snapshot_is_called_old(tmp_path: Path, choice: str, warns: bool) -> None:
     path = Path(shutil.copy(PLAN.snapshot.path, tmp_path))
     os.utime(path, (0, time.time() - 40 * DAY))
     name = "prod-20260101t000000z-0a1b.db.zst"
     source = replace(PLAN.snapshot, source=STORE + choice, store=StoreLocation(STORE), path=path, name=name)
-    assert ("source-old" in warnings_of(findings(plan=replace(PLAN, snapshot=source)))) is warns
+    assert ("source-old" in index_warnings(findings(plan=replace(PLAN, snapshot=source)))) is warns

@@ -23,7 +23,7 @@ from tests.support.step_scripts import HOMES
 RUN_INPUTS = RunInputs(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
 
 
-def full_plan() -> Plan:
+def build_full_plan() -> Plan:
     """A plan with a value in every field."""
     base = plan(3, wal=True)
     ssh = Ssh(identity_file=Path("/id"), jump="bastion")
@@ -40,8 +40,8 @@ def full_plan() -> Plan:
     )
 
 
-def changed(value: Any) -> Iterator[tuple[str, Any]]:
-    """The value with one thing in it changed, for each thing in it."""
+def mutate(value: Any) -> Iterator[tuple[str, Any]]:
+    """Yield the value with one thing in it changed, for each thing in it."""
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         for field in dataclasses.fields(value):
             if not field.compare:  # where the plan came from, and which keys it leaves out
@@ -54,11 +54,11 @@ def changed(value: Any) -> Iterator[tuple[str, Any]]:
                 if field.name in typed:
                     yield f".{field.name}", replace(value, **{field.name: typed[field.name]})
                     continue
-            for path, other in changed(getattr(value, field.name)):
+            for path, other in mutate(getattr(value, field.name)):
                 yield f".{field.name}{path}", replace(value, **{field.name: other})
     elif isinstance(value, tuple):
         for i, item in enumerate(value):
-            for path, other in changed(item):
+            for path, other in mutate(item):
                 yield f"[{i}]{path}", (*value[:i], other, *value[i + 1 :])
         if value:
             yield "[-1] dropped", value[:-1]
@@ -76,7 +76,7 @@ def changed(value: Any) -> Iterator[tuple[str, Any]]:
         raise TypeError(type(value))
 
 
-MUTATIONS = dict(changed(full_plan()))
+MUTATIONS = dict(mutate(build_full_plan()))
 
 
 def test_every_field_of_a_plan_is_mutated() -> None:
@@ -86,28 +86,30 @@ def test_every_field_of_a_plan_is_mutated() -> None:
 
 
 def test_the_plans_digest_changes_with_each_field() -> None:
-    before = plan_digest(full_plan())
+    before = plan_digest(build_full_plan())
     assert [path for path, other in MUTATIONS.items() if plan_digest(other) == before] == []
 
 
 def test_the_digest_changes_with_the_plans_digest(monkeypatch: pytest.MonkeyPatch) -> None:
-    before = preview.digest(full_plan(), RUN_INPUTS, PROCEDURE)
+    before = preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE)
     monkeypatch.setattr(outlook, "plan_digest", lambda _: "01" * 32)
-    assert preview.digest(full_plan(), RUN_INPUTS, PROCEDURE) != before
+    assert preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE) != before
 
 
 def test_the_digest_does_not_change_with_layout_place_run_or_holder() -> None:
-    mine = preview.digest(full_plan(), RUN_INPUTS, PROCEDURE)
-    other_text = replace(full_plan(), text=b"# a comment\nthe plan", file=Path("/elsewhere/p.yaml"))
+    mine = preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE)
+    other_text = replace(build_full_plan(), text=b"# a comment\nthe plan", file=Path("/elsewhere/p.yaml"))
     assert preview.digest(other_text, RUN_INPUTS, PROCEDURE) == mine
-    assert preview.digest(full_plan(), replace(RUN_INPUTS, run="r-1", user_at_machine="me@here"), PROCEDURE) == mine
+    other_run = replace(RUN_INPUTS, run="r-1", user_at_machine="me@here")
+    assert preview.digest(build_full_plan(), other_run, PROCEDURE) == mine
 
 
 @pytest.mark.parametrize("field", ["sha256", "etcdctl_sha256", "etcdutl_sha256"])
 def test_the_digest_changes_with_the_checksum_of_each_input(field: str) -> None:
     changed: dict[str, Any] = {field: "01" * 32}
     other = replace(RUN_INPUTS, **changed)
-    assert preview.digest(full_plan(), other, PROCEDURE) != preview.digest(full_plan(), RUN_INPUTS, PROCEDURE)
+    before = preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE)
+    assert preview.digest(build_full_plan(), other, PROCEDURE) != before
 
 
 def test_the_digest_of_a_snapshot_on_a_node_is_the_same_before_and_after_it_was_read() -> None:
@@ -115,19 +117,21 @@ def test_the_digest_of_a_snapshot_on_a_node_is_the_same_before_and_after_it_was_
     before = preview.digest(on_node, RunInputs(), PROCEDURE)
     assert preview.digest(on_node, replace(RUN_INPUTS, run="r-1"), PROCEDURE) == before
     planned = replace(on_node, snapshot=replace(on_node.snapshot, sha256="ab" * 32))
-    assert preview.digest(planned, RunInputs(), PROCEDURE) == preview.digest(planned, RUN_INPUTS, PROCEDURE) != before
+    with_checksum = preview.digest(planned, RUN_INPUTS, PROCEDURE)
+    assert preview.digest(planned, RunInputs(), PROCEDURE) == with_checksum
+    assert with_checksum != before
 
 
-USED = sorted(preview.document(full_plan(), RUN_INPUTS, PROCEDURE)["scripts"])
+USED = sorted(preview.document(build_full_plan(), RUN_INPUTS, PROCEDURE)["scripts"])
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["SWAP", "SWAP_BACK", "SWAPPED", "PARK", "SWEEP"])
 def test_the_digest_changes_with_a_script_in_any_role(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    before = preview.digest(full_plan(), RUN_INPUTS, PROCEDURE)
-    text = preview.document(full_plan(), RUN_INPUTS, PROCEDURE)["scripts"][name]
+    before = preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE)
+    text = preview.document(build_full_plan(), RUN_INPUTS, PROCEDURE)["scripts"][name]
     monkeypatch.setattr(HOMES[name], name, Script(name, f"{text}# changed\n"))
-    assert preview.digest(full_plan(), RUN_INPUTS, PROCEDURE) != before
+    assert preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE) != before
 
 
 def test_every_constant_script_is_named_by_its_constant() -> None:
@@ -142,7 +146,7 @@ class LockedOtherwise(LockHosts, id="LockHosts"):
         return []
 
 
-def _with(change: Step | None, at: int) -> Procedure:
+def replace_step(change: Step | None, at: int) -> Procedure:
     steps = [s for i, s in enumerate(kubeadm.STEPS) if change is not None or i != at]
     if change is not None:
         steps[at] = change
@@ -151,37 +155,37 @@ def _with(change: Step | None, at: int) -> Procedure:
 
 @pytest.mark.slow
 def test_the_digest_changes_with_the_procedure(monkeypatch: pytest.MonkeyPatch) -> None:
-    mine = preview.digest(full_plan(), RUN_INPUTS, PROCEDURE)
+    mine = preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE)
     digests = {mine}
     for at in range(len(kubeadm.STEPS)):
-        digests.add(preview.digest(full_plan(), RUN_INPUTS, _with(None, at)))
+        digests.add(preview.digest(build_full_plan(), RUN_INPUTS, replace_step(None, at)))
     swapped = list(kubeadm.STEPS)
     other = tuple(LockedOtherwise() if step is PROCEDURE.lock_step else step for step in kubeadm.STEPS)
     swapped[8], swapped[9] = swapped[9], swapped[8]
-    digests.add(preview.digest(full_plan(), RUN_INPUTS, replace(PROCEDURE, steps=tuple(swapped))))
-    digests.add(preview.digest(full_plan(), RUN_INPUTS, replace(PROCEDURE, sweep=lambda *_: [Command(("true",))])))
-    digests.add(preview.digest(full_plan(), RUN_INPUTS, replace(PROCEDURE, steps=other)))
+    digests.add(preview.digest(build_full_plan(), RUN_INPUTS, replace(PROCEDURE, steps=tuple(swapped))))
+    other_sweep = replace(PROCEDURE, sweep=lambda *_: [Command(("true",))])
+    digests.add(preview.digest(build_full_plan(), RUN_INPUTS, other_sweep))
+    digests.add(preview.digest(build_full_plan(), RUN_INPUTS, replace(PROCEDURE, steps=other)))
     later = replace(PROCEDURE, probe_may_swap_back=lambda target: PROCEDURE.probe_may_swap_back(target).within(1))
-    digests.add(preview.digest(full_plan(), RUN_INPUTS, later))
+    digests.add(preview.digest(build_full_plan(), RUN_INPUTS, later))
     assert len(digests) == len(kubeadm.STEPS) + 5
     monkeypatch.setattr(outlook, "__version__", "99.0")
-    assert preview.digest(full_plan(), RUN_INPUTS, PROCEDURE) not in digests
+    assert preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE) not in digests
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [
-        {"argv": ("true", "x")},
-        {"timeout": 61.0},
-        {"changes": False},
-        {"skips_wrapper": True},
-        {"optional": True},
+        pytest.param({"argv": ("true", "x")}, id="another argument"),
+        pytest.param({"timeout": 61.0}, id="another timeout"),
+        pytest.param({"changes": False}, id="it changes nothing"),
+        pytest.param({"skips_wrapper": True}, id="it skips the wrapper"),
+        pytest.param({"optional": True}, id="it is optional"),
     ],
-    ids=str,
 )
 def test_the_digest_changes_with_how_a_command_is_run(change: dict[str, Any]) -> None:
     base = Command(("true",))
     one = replace(PROCEDURE, sweep=lambda *_: [base])
     other = replace(PROCEDURE, sweep=lambda *_: [replace(base, **change)])
-    assert preview.digest(full_plan(), RUN_INPUTS, one) != preview.digest(full_plan(), RUN_INPUTS, other)
+    assert preview.digest(build_full_plan(), RUN_INPUTS, one) != preview.digest(build_full_plan(), RUN_INPUTS, other)
