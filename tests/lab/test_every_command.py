@@ -18,11 +18,14 @@ from tests.support.driver.witness import BUMP
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900), pytest.mark.gate("labs")]
 
 
-def commands(group, above=()):
+def list_commands_below(group, above=()):
     context = click.Context(group)
     for name in group.list_commands(context):
         command = group.get_command(context, name)
-        yield from commands(command, (*above, name)) if isinstance(command, click.Group) else [(*above, name)]
+        if isinstance(command, click.Group):
+            yield from list_commands_below(command, (*above, name))
+        else:
+            yield (*above, name)
 
 
 @dataclass
@@ -33,14 +36,14 @@ class Typist(LabDriver):
         self.typed |= {args[:1], args[:2]}
         return super().popen(*args, cwd=cwd or self.home)
 
-    def says(self, *args):
+    def read_output(self, *args):
         return self.runbook(*args).stdout
 
-    def at_lab(self, verb, *args):
-        return self.says("lab", verb, "--name", self.lab.name, *args)
+    def run_lab_command(self, verb, *args):
+        return self.read_output("lab", verb, "--name", self.lab.name, *args)
 
     def kubectl(self, *args):
-        return self.at_lab("exec", "m1", "--", "kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", *args)
+        return self.run_lab_command("exec", "m1", "--", "kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", *args)
 
     @property
     def login(self):
@@ -53,27 +56,27 @@ class Typist(LabDriver):
         return name
 
 
-def kinds(manifests):
+def collect_kinds(manifests):
     return {document["kind"] for document in yaml.safe_load_all(manifests) if document}
 
 
-def the_lab(responder):
-    responder.at_lab("up", "--nodes", "1")
+def assert_lab_commands_work(responder):
+    responder.run_lab_command("up", "--nodes", "1")
     responder.lab = Lab(responder.lab.name)
-    responder.at_lab("unplug", "m1")
-    responder.at_lab("plug", "m1")
-    responder.at_lab("crash", "m1")
+    responder.run_lab_command("unplug", "m1")
+    responder.run_lab_command("plug", "m1")
+    responder.run_lab_command("crash", "m1")
     assert responder.lab.host_pid("m1") is None
-    responder.at_lab("boot", "m1")
+    responder.run_lab_command("boot", "m1")
     responder.lab.wait_healthy(120)
-    responder.at_lab("fill", "--objects", "10")
-    assert "m1" in responder.at_lab("status")
+    responder.run_lab_command("fill", "--objects", "10")
+    assert "m1" in responder.run_lab_command("status")
     responder.put("era", "kept")
     responder.kubectl("create", "configmap", "prices", "--from-literal=tea=3")
-    responder.at_lab("snapshot", responder.snapshot)
+    responder.run_lab_command("snapshot", responder.snapshot)
 
 
-def the_backups(responder):
+def assert_backup_commands_work(responder):
     responder.store.mkdir()
     plan = responder.write_backup(schedule={"image": "registry.example/runbook:1"})
     responder.runbook("snapshot", "verify", responder.snapshot)
@@ -83,13 +86,13 @@ def the_backups(responder):
     assert len(responder.listed()["snapshots"]) == 2
     responder.runbook("snapshot", "follow", plan, "--once")
     responder.runbook("snapshot", "fetch", f"file://{responder.store}?latest=verified", "-o", "fetched.db")
-    assert "tea" in responder.says("snapshot", "extract", "fetched.db", "configmap/default/prices")
-    assert "CronJob" in kinds(
-        responder.says("snapshot", "schedule", plan, "--etcd-image", "registry.example/etcd:3.5.16")
+    assert "tea" in responder.read_output("snapshot", "extract", "fetched.db", "configmap/default/prices")
+    assert "CronJob" in collect_kinds(
+        responder.read_output("snapshot", "schedule", plan, "--etcd-image", "registry.example/etcd:3.5.16")
     )
 
 
-def the_drills(responder):
+def assert_drill_commands_work(responder):
     key, store, evidence = responder.home / "sign", {"url": f"file://{responder.store}"}, responder.home / "evidence"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
     evidence.mkdir()
@@ -97,10 +100,10 @@ def the_drills(responder):
     drill = responder.write("drill.yaml", "EtcdDrill", store=store, level="data", evidence=kept)
     responder.runbook("drill", "fetch-etcd", *responder.login, "-o", "etcd")
     responder.runbook("drill", "run", drill, "--etcd", "etcd")
-    assert "OnCalendar" in responder.says("drill", "schedule", drill, "--systemd")
+    assert "OnCalendar" in responder.read_output("drill", "schedule", drill, "--systemd")
     responder.runbook("drill", "fetch-apiserver", *responder.login, "-o", "kube-apiserver")
     responder.runbook("evidence", "verify", next(evidence.rglob("*.drill.json")), *trust)
-    assert "test" in responder.says("evidence", "list", kept["url"], *trust)
+    assert "test" in responder.read_output("evidence", "list", kept["url"], *trust)
     fleet = responder.write("fleet.yaml", "Fleet", clusters=[{"name": "test", "store": store}], evidence=kept)
     responder.runbook("fleet", "drill", fleet)
     responder.runbook("fleet", "verify", fleet)
@@ -109,10 +112,10 @@ def the_drills(responder):
     far = {"url": "s3://backups/evidence", "sign": "/etc/runbook/keys/sign"}
     clusters = [{"name": "test", "store": {"url": "s3://backups/test"}}]
     fleet = responder.write("far.yaml", "Fleet", clusters=clusters, evidence=far, schedule=schedule)
-    assert "CronJob" in kinds(responder.says("fleet", "schedule", fleet))
+    assert "CronJob" in collect_kinds(responder.read_output("fleet", "schedule", fleet))
 
 
-def the_undelete(responder):
+def assert_undelete_works(responder):
     responder.kubectl("delete", "configmap", "prices")
     responder.runbook("undelete", "configmap/default/prices", *responder.login, "--yes")
     assert "tea" in responder.kubectl("get", "configmap", "prices", "-o", "json")
@@ -120,7 +123,7 @@ def the_undelete(responder):
     responder.forget_runs()
 
 
-def the_revert(responder):
+def assert_revert_works(responder):
     before = responder.revision("m1")
     responder.kubectl("patch", "configmap", "prices", "--type=merge", "-p", '{"data":{"mistake":"yes"}}')
     responder.runbook("revert", "configmap/default/prices", "--to", str(before), *responder.login, "--yes")
@@ -129,12 +132,12 @@ def the_revert(responder):
     responder.forget_runs()
 
 
-def the_restore(responder):
+def assert_restore_commands_work(responder):
     responder.kubectl("delete", "configmap", "prices")
     responder.put("era", "lost")
     responder.put("after", "the snapshot")
     revision = responder.revision("m1")
-    assert "prices" in responder.says("history", *responder.login, "--deleted")
+    assert "prices" in responder.read_output("history", *responder.login, "--deleted")
     assert responder.document("triage", *responder.login, "-o", "ways")["members"][0]["data"] == "intact"
     responder.runbook("init", *responder.login, "--snapshot", responder.snapshot, "-o", responder.plan)
     responder.runbook("validate", responder.plan)
@@ -146,8 +149,8 @@ def the_restore(responder):
     responder.runbook("resume", "--yes")
     responder.assert_restored(BUMP)
     run = responder.status()["run"]
-    assert run in responder.says("runs")
-    assert run in responder.says("report")
+    assert run in responder.read_output("runs")
+    assert run in responder.read_output("report")
     with responder.popen("serve", "--output", "json") as server:
         try:
             said = ""
@@ -170,16 +173,16 @@ def test_every_command_is_typed_once_on_one_lab(tmp_path, monkeypatch):
     responder = Typist(Lab(f"{NAME}-all"), tmp_path)
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(responder.identity))
     try:
-        the_lab(responder)
-        the_backups(responder)
-        the_drills(responder)
-        the_undelete(responder)
-        the_revert(responder)
-        the_restore(responder)
+        assert_lab_commands_work(responder)
+        assert_backup_commands_work(responder)
+        assert_drill_commands_work(responder)
+        assert_undelete_works(responder)
+        assert_revert_works(responder)
+        assert_restore_commands_work(responder)
     finally:
-        responder.at_lab("down")
-    assert "properties" in json.loads(responder.says("schema", "restore"))
-    assert "runbook" in responder.says("completion", "bash")
-    assert set(commands(cli)) - responder.typed == {("demo",)}, (
+        responder.run_lab_command("down")
+    assert "properties" in json.loads(responder.read_output("schema", "restore"))
+    assert "runbook" in responder.read_output("completion", "bash")
+    assert set(list_commands_below(cli)) - responder.typed == {("demo",)}, (
         "the demo has hosts of its own, and tests/integration/demo types it"
     )

@@ -44,7 +44,7 @@ def responder(external_lab: Lab, tmp_path: Path) -> LabDriver:
     """
     responder = LabDriver(external_lab, tmp_path)
     external_lab.wait_healthy(180)
-    eventually("both API servers have a lease", lambda: len(leases(responder)) == 2, every=1)
+    eventually("both API servers have a lease", lambda: len(list_leases(responder)) == 2, every=1)
     responder.put("era", "snapshot")
     external_lab.snapshot(responder.snapshot)
     responder.put("era", "later")
@@ -52,7 +52,7 @@ def responder(external_lab: Lab, tmp_path: Path) -> LabDriver:
     return responder
 
 
-def leases(responder: LabDriver) -> list[str]:
+def list_leases(responder: LabDriver) -> list[str]:
     return responder.etcdctl("m1", "get", "--prefix", "--keys-only", "/registry/masterleases/").split()
 
 
@@ -76,18 +76,18 @@ def assert_serves(responder: LabDriver, era: str) -> None:
     assert [responder.get(node.name, "era") for node in responder.lab.nodes] == [era] * 3
 
 
-def finish(responder: LabDriver) -> None:
+def finish_and_assert_clean(responder: LabDriver) -> None:
     """Close the run, and assert that it has left no files on any host."""
     responder.runbook("finish", "--yes")
     assert {on(responder, host.name, f"{LEFT} 2> /dev/null; :") for host in responder.lab.hosts} == {""}
 
 
-def at_start_of(step: str):
+def match_start_of(step: str):
     """Return a predicate for the journal line at which this step begins."""
     return lambda line: (line.get("step"), line.get("to")) == (step, "ACTING")
 
 
-@pytest.mark.parametrize("first", ["a2", "m2"])
+@pytest.mark.parametrize("first", [pytest.param("a2", id="api-host"), pytest.param("m2", id="etcd-member")])
 def test_init_names_all_other_hosts_from_any_one(responder: LabDriver, first: str) -> None:
     """Given only one host, init refuses. Its advice leads to an init command that lists all five hosts."""
     refusal = json.loads(init(responder, first, code=3))
@@ -103,7 +103,7 @@ def test_init_names_all_other_hosts_from_any_one(responder: LabDriver, first: st
 def test_the_plan_of_init_restores_and_is_rolled_back(responder: LabDriver) -> None:
     init(responder, "m1", "m2", "m3", "a1", "a2")
     assert "WARNING" not in responder.plan.read_text()
-    responder.kill_at(("run", responder.plan, "--yes"), at_start_of("SwapData"))
+    responder.kill_at(("run", responder.plan, "--yes"), match_start_of("SwapData"))
     # The run was killed during the outage, so nothing runs on the API hosts.
     assert [on(responder, host, "crictl ps -q") for host in ("a1", "a2")] == ["", ""]
     responder.runbook("resume")
@@ -120,7 +120,7 @@ def test_the_plan_of_init_restores_and_is_rolled_back(responder: LabDriver) -> N
         responder.runbook(*words)
     responder.runbook("rollback", "--discard-writes")
     assert_serves(responder, "later")
-    finish(responder)
+    finish_and_assert_clean(responder)
 
 
 def test_a_run_that_would_leave_out_a_host_is_refused(responder: LabDriver) -> None:
@@ -152,11 +152,11 @@ def test_another_machine_takes_over_and_rolls_back(
     responder: LabDriver, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     other_machine = LabDriver(responder.lab, tmp_path_factory.mktemp("other"))
-    responder.kill_at(("run", responder.plan, "--yes"), at_start_of("StartEtcd"))
+    responder.kill_at(("run", responder.plan, "--yes"), match_start_of("StartEtcd"))
     other_machine.runbook("adopt", "--host=10.0.1.31", *responder.logins()[-2:])  # a2, with the SSH options
     other_machine.runbook("rollback")
     assert_serves(responder, "later")
-    finish(other_machine)
+    finish_and_assert_clean(other_machine)
 
 
 def test_an_api_host_gets_crictl_and_its_kubelet_is_started(responder: LabDriver) -> None:
@@ -169,7 +169,7 @@ def test_an_api_host_gets_crictl_and_its_kubelet_is_started(responder: LabDriver
     responder.write_plan(controlPlane={"hosts": API_HOSTS}, **settings)
     responder.runbook("run", responder.plan, "--yes")
     assert_serves(responder, "snapshot")
-    finish(responder)
+    finish_and_assert_clean(responder)
     on(responder, "a2", "mv /root/crictl /usr/local/bin")
 
 
@@ -191,7 +191,7 @@ def follow_triage(responder: LabDriver) -> list[str]:
     while (report := responder.triage(*api_hosts, "-o", "plans"))["recommended"] != "nothing" and len(chosen) < 4:
         chosen.append(report["recommended"])
         responder.runbook("run", responder.home / report["ways"][chosen[-1]]["plan"], "--yes")
-        finish(responder)
+        finish_and_assert_clean(responder)
     return chosen
 
 
@@ -225,4 +225,4 @@ def test_a_survivors_data_restores_the_cluster_while_a_member_is_away(responder:
     eventually("m1 answers", lambda: responder.lab.status()["hosts"][0]["ssh"], every=1)
     responder.runbook("resume")
     assert_serves(responder, "later")
-    finish(responder)
+    finish_and_assert_clean(responder)

@@ -24,7 +24,7 @@ FIFTH = f"{MANIFESTS}/fifth.yaml"
 FILES = "find /etc/kubernetes /var/lib/etcd ! -type d | sort; crictl ps -q"
 
 
-def on(responder: LabDriver, script: str) -> list[str]:
+def run_on_all(responder: LabDriver, script: str) -> list[str]:
     return [responder.lab.exec(host.name, ["sh", "-c", script], check=True).stdout for host in responder.lab.nodes]
 
 
@@ -34,7 +34,7 @@ def responder(fresh_lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Lab
     made = LabDriver(fresh_lab(), tmp_path)
     made.store.mkdir(mode=0o700)
     made.write_backup(bundle=True, metrics=str(tmp_path))
-    on(made, f"echo 'kind: Policy' > {POLICY}")
+    run_on_all(made, f"echo 'kind: Policy' > {POLICY}")
     made.lab.exec("m2", ["sh", "-c", f'printf %s "$0" > {FIFTH}', pod("fifth", command=["sleep", "1000"])], check=True)
     made.save()
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(made.identity))
@@ -49,25 +49,26 @@ def init(responder: LabDriver, code: int = 0, count: int = 3) -> dict:
     return json.loads(responder.runbook("init", "--fresh-hosts", *hosts, *login, *options, code=code).stdout)
 
 
-def save_an_incomplete_bundle(responder: LabDriver) -> None:
-    """The restore then takes the missing key from the earlier bundle."""
-    on(responder, "rm /etc/kubernetes/pki/front-proxy-ca.key")
+def assert_incomplete_bundle_is_reported(responder: LabDriver) -> None:
+    """Save a bundle that lacks a key. The restore then takes the missing key from the earlier bundle."""
+    run_on_all(responder, "rm /etc/kubernetes/pki/front-proxy-ca.key")
     assert json.loads(responder.save(code=3).stdout)["reference"] == "bundle-not-stored"
     assert metrics.read(metrics.file(responder.home, "test"))["last_run_success"] == 0
     stored = sorted(responder.listed()["snapshots"], key=lambda one: one["at"])
-    assert [(one["good"], one["bundle"]["complete"]) for one in stored] == [(True, True), (True, False)]
+    assert [one["good"] for one in stored] == [True, True]
+    assert [one["bundle"]["complete"] for one in stored] == [True, False]
 
 
 @pytest.mark.every_series
 @pytest.mark.gate("labs", group="other-clusters")
 def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: LabDriver) -> None:
-    key = on(responder, "cat /etc/kubernetes/pki/ca.key")[0]
+    key = run_on_all(responder, "cat /etc/kubernetes/pki/ca.key")[0]
     assert init(responder, 3)["reference"] == "host-not-fresh"
     binding = "/registry/clusterrolebindings/kubeadm:apiserver-kubelet-client"  # which a later kubeadm relies on
     assert not responder.get("m1", binding)
-    save_an_incomplete_bundle(responder)
-    on(responder, f"kubeadm reset --force; echo other > {POLICY}")
-    empty = on(responder, FILES)
+    assert_incomplete_bundle_is_reported(responder)
+    run_on_all(responder, f"kubeadm reset --force; echo other > {POLICY}")
+    empty = run_on_all(responder, FILES)
     assert init(responder)["plan"]["spec"]["restore"]["freshHosts"]["removeNodes"] == ["m1", "m2", "m3"]
     assert "audit.yaml" in responder.runbook("preview", responder.plan).stdout
     responder.kill_at(
@@ -75,24 +76,22 @@ def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: LabDri
     )
     responder.runbook("resume")
     responder.lab.wait_healthy(60)
-    assert on(responder, f"cat /etc/kubernetes/pki/ca.key {POLICY}") == [f"{key}kind: Policy\n"] * 3
-    assert on(responder, f"ls {FIFTH}") == [f"{FIFTH}\n"] * 3
+    assert run_on_all(responder, f"cat /etc/kubernetes/pki/ca.key {POLICY}") == [f"{key}kind: Policy\n"] * 3
+    assert run_on_all(responder, f"ls {FIFTH}") == [f"{FIFTH}\n"] * 3
     assert "system:kubelet-api-admin" in responder.get("m1", binding)
-    own = on(responder, f"grep -e --advertise-address {MANIFESTS}/kube-apiserver.yaml")
+    own = run_on_all(responder, f"grep -e --advertise-address {MANIFESTS}/kube-apiserver.yaml")
     assert [line.strip().rpartition("=")[2] for line in own] == [host.ip for host in responder.lab.nodes]
     parts = (key.splitlines()[1], base64.b64encode(key.encode()).decode()[48:100])
     here = b"".join(file.read_bytes() for file in responder.home.rglob("*") if file.is_file()).decode(errors="replace")
-    there = "".join(on(responder, "find /var/lib/etcd-runbook -type f -size -200k -exec cat {} +"))
+    there = "".join(run_on_all(responder, "find /var/lib/etcd-runbook -type f -size -200k -exec cat {} +"))
     assert not [part for part in parts if part in here or part in there]
 
     responder.runbook("rollback", code=2)
     responder.runbook("rollback", "--discard-writes")
     responder.runbook("finish", "--yes")
-    assert (on(responder, FILES), on(responder, f"cat {POLICY}"), on(responder, LEFT)) == (
-        empty,
-        ["other\n"] * 3,
-        [""] * 3,
-    )
+    assert run_on_all(responder, FILES) == empty
+    assert run_on_all(responder, f"cat {POLICY}") == ["other\n"] * 3
+    assert run_on_all(responder, LEFT) == [""] * 3
 
 
 def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: LabDriver, monkeypatch) -> None:
@@ -106,7 +105,7 @@ def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: La
     file = responder.home / "git/team.yaml"
     file.parent.mkdir()
     file.write_text(yaml.safe_dump(team))
-    on(responder, "kubeadm reset --force")
+    run_on_all(responder, "kubeadm reset --force")
     report = json.loads(responder.runbook("triage", file, "--output=json").stdout)
     responder.runbook(*shlex.split(report["ways"][0]["steps"][0]["command"])[1:], cwd=responder.home)
     responder.runbook("run", responder.home / "new-machines.yaml", "--yes")
@@ -114,13 +113,13 @@ def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: La
 
 
 def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(responder: LabDriver) -> None:
-    on(responder, "kubeadm reset --force")
+    run_on_all(responder, "kubeadm reset --force")
     plan = init(responder)["plan"]
     plan["spec"]["restore"]["freshHosts"]["files"].remove(POLICY)
     plan["spec"]["restore"]["freshHosts"]["removeNodes"][2] = "m33"
     responder.plan.write_text(yaml.safe_dump(plan))
     responder.lab.exec("m2", ["mkdir", "/var/lib/etcd/member"], check=True)
-    before = on(responder, FILES)
+    before = run_on_all(responder, FILES)
     found = json.loads(responder.runbook("preview", "--check", responder.plan, "--output=json", code=3).stdout)[
         "findings"
     ]
@@ -129,7 +128,7 @@ def test_a_plan_that_does_not_match_the_bundle_or_the_hosts_changes_nothing(resp
     responder.runbook("run", responder.plan, "--yes", code=3)
     responder.blocker("BundleFits", POLICY)
     responder.blocker("NewMachines", "/var/lib/etcd/member")
-    assert on(responder, FILES) == before
+    assert run_on_all(responder, FILES) == before
 
 
 def test_new_machines_do_not_take_the_addresses_of_a_cluster_whose_last_member_runs(responder: LabDriver) -> None:
@@ -160,10 +159,10 @@ def test_a_missing_interface_of_kube_vip_blocks_and_the_halt_shows_its_log(respo
     manifest = f"{MANIFESTS}/kube-vip.yaml"
     variables = [{"name": "vip_interface", "value": "ens192"}, {"name": "address", "value": "10.0.1.100"}]
     kube_vip = pod("kube-vip", command=["sh", "-c", KUBE_VIP], env=variables)
-    on(responder, f"printf %s {shlex.quote(kube_vip)} > {manifest}; rm -f {FIFTH}")
+    run_on_all(responder, f"printf %s {shlex.quote(kube_vip)} > {manifest}; rm -f {FIFTH}")
     responder.save()
-    on(responder, "kubeadm reset --force")
-    on(responder, USE_THE_VIRTUAL_IP)
+    run_on_all(responder, "kubeadm reset --force")
+    run_on_all(responder, USE_THE_VIRTUAL_IP)
     plan = init(responder, count=1)["plan"]
     plan["spec"]["restore"]["freshHosts"]["endpoint"] = "10.0.1.100:6443"
     plan["spec"]["timeouts"] = {"apiServer": "30s"}
@@ -183,7 +182,7 @@ def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: LabDr
     for key, body in webhook("nodes").items():
         responder.put(f"/registry/{key}", json.dumps(body))
     responder.save()
-    on(responder, "kubeadm reset --force")
+    run_on_all(responder, "kubeadm reset --force")
     refusing = f"""#!/bin/sh\ncase $* in *'delete node'*) echo '{FAILURE}' >&2; exit 1 ;; esac\nexec "$0.real" "$@"\n"""
     wrap = 'k=$(command -v kubectl); mv "$k" "$k.real" && cat > "$k" && chmod 755 "$k"'
     responder.lab.exec("m1", ["sh", "-c", wrap], refusing, check=True)
@@ -199,20 +198,20 @@ def test_a_webhook_without_a_pod_is_named_first_and_in_the_halt(responder: LabDr
 def test_data_above_the_quota_is_refused_and_the_halt_of_an_ignored_check_names_nospace(
     responder: LabDriver,
 ) -> None:
-    on(responder, "kubeadm reset --force")
+    run_on_all(responder, "kubeadm reset --force")
     plan = init(responder)["plan"]
     plan["spec"]["restore"]["freshHosts"]["quotaBackendBytes"] = 10000
     responder.plan.write_text(yaml.safe_dump(plan))
-    empty = on(responder, FILES)
+    empty = run_on_all(responder, FILES)
     responder.runbook("run", responder.plan, "--yes", code=3)
     assert "quotaBackendBytes" in responder.blocker("Quota", "reject every write")["do"]
-    assert on(responder, FILES) == empty
+    assert run_on_all(responder, FILES) == empty
 
     said = responder.runbook("run", responder.plan, "--yes", "--ignore-check", "quota", code=4).stderr
     disarm, accept = re.findall(r"NOSPACE.*?`([^`]*alarm disarm)`.*?`(--accept[^`]*)`", " ".join(said.split()))[0]
     raise_quota = "sed 's/quota-backend-bytes=10000/quota-backend-bytes=100000000/' etcd.yaml > .new; mv .new etcd.yaml"
-    on(responder, f"cd {MANIFESTS}; {raise_quota}")
-    on(responder, "until pgrep -f 'quota-backend-bytes=10000000[0]'; do sleep 0.5; done")
+    run_on_all(responder, f"cd {MANIFESTS}; {raise_quota}")
+    run_on_all(responder, "until pgrep -f 'quota-backend-bytes=10000000[0]'; do sleep 0.5; done")
     responder.lab.exec("m1", ["sh", "-c", disarm], check=True)
     responder.runbook("resume", *accept.split())
     responder.put("/probe", "written")
@@ -226,11 +225,11 @@ def test_a_resolv_conf_that_the_machines_lack_is_refused_until_they_have_their_o
     config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"kubelet": configuration}}
     responder.put("/registry/configmaps/kube-system/kubelet-config", json.dumps(config_map))
     responder.save()
-    on(responder, "kubeadm reset --force")
+    run_on_all(responder, "kubeadm reset --force")
     init(responder)
     responder.runbook("run", responder.plan, "--yes", code=3)
     assert responder.blocker("MachinePrograms", missing)["ignorable"]
-    on(
+    run_on_all(
         responder,
         "echo KUBELET_EXTRA_ARGS=--resolv-conf=/etc/resolv.conf > /etc/default/kubelet",
     )

@@ -14,10 +14,11 @@ pytestmark = pytest.mark.lab
 OWN = "configmaps/default/only-on-"
 
 
-def histories(responder: LabDriver, *hosts: str) -> dict[str, dict]:
+def require_histories(responder: LabDriver, *hosts: str) -> dict[str, dict]:
     """Return the history of each of these hosts, whose plans must pass their checks."""
     found = responder.triage("-o", "plans")
-    assert (found["recommended"], len(found["histories"])) == ("investigate", len(hosts))
+    assert found["recommended"] == "investigate"
+    assert len(found["histories"]) == len(hosts)
     by_host = {host: one for one in found["histories"] for host in hosts if host in one["hosts"]}
     for host, one in by_host.items():
         assert [name for name in one["only"]["names"] if name.startswith(OWN)] == [f"{OWN}{host}"]
@@ -34,7 +35,13 @@ def assert_only(responder: LabDriver, chosen: str) -> None:
     assert responder.triage()["recommended"] == "nothing"
 
 
-@pytest.mark.parametrize(("alone", "chosen", "units"), [("m3", "m2", "etcd"), ("m1", "m1", "")])
+@pytest.mark.parametrize(
+    ("alone", "chosen", "units"),
+    [
+        pytest.param("m3", "m2", "etcd", id="the-majority-with-etcd-as-a-unit"),
+        pytest.param("m1", "m1", "", id="the-lone-member-with-static-pods"),
+    ],
+)
 def test_either_of_two_serving_clusters_can_be_chosen_without_losing_its_writes(
     alone, chosen, units, fresh_lab, tmp_path
 ):
@@ -44,14 +51,16 @@ def test_either_of_two_serving_clusters_can_be_chosen_without_losing_its_writes(
         takes_writes(responder, host)
         responder.etcdctl(host, "put", f"/registry/{OWN}{host}", "{}")
     with writing(responder, chosen) as writes:
-        found = histories(responder, alone, "m2")
+        found = require_histories(responder, alone, "m2")
         assert [one["id"] for one in found.values()] == ["replace-member"] * 2
         responder.follow(found[chosen])
-    assert (bool(writes.acknowledged), writes.failed, writes.missing(responder, "m3")) == (True, 0, set())
+    assert writes.acknowledged
+    assert writes.failed == 0
+    assert writes.missing(responder, "m3") == set()
     assert_only(responder, chosen)
 
 
-@pytest.mark.parametrize("chosen", ["m1", "m2"])
+@pytest.mark.parametrize("chosen", [pytest.param("m1", id="forced-cluster"), pytest.param("m2", id="stopped-members")])
 def test_a_forced_cluster_beside_stopped_members(chosen, fresh_lab, tmp_path):
     responder = furnished(LabDriver(enlarged(fresh_lab()), tmp_path))
     do(responder, "stop m1")
@@ -60,7 +69,7 @@ def test_a_forced_cluster_beside_stopped_members(chosen, fresh_lab, tmp_path):
     do(responder, "stop m2 m3", "force-new-cluster m1", "start m1")
     takes_writes(responder, "m1")
     responder.etcdctl("m1", "put", f"/registry/{OWN}m1", "{}")
-    found = histories(responder, "m1", "m2")
+    found = require_histories(responder, "m1", "m2")
     assert found["m2"]["id"] == "survivor"  # that of m1 depends on whether its last commit was on record
     responder.follow(found[chosen])
     assert_only(responder, chosen)
@@ -79,14 +88,14 @@ def fork_third_member(responder: LabDriver, key: str) -> None:
         takes_writes(responder, "m2")
 
 
-@pytest.mark.parametrize("chosen", ["m2", "m3"])
+@pytest.mark.parametrize("chosen", [pytest.param("m2", id="serving-majority"), pytest.param("m3", id="newer-disk")])
 def test_a_member_with_a_newer_disk_is_not_replaced_until_a_person_chooses(chosen, fresh_lab, tmp_path):
     responder = furnished(LabDriver(enlarged(fresh_lab()), tmp_path))
     fork_third_member(responder, f"/registry/{OWN}m3")
     by_hand = {"replace": "m3"} if chosen == "m2" else {"remove": "m3"}
     responder.runbook("run", plan(responder, by_hand), "--yes", code=3)
     assert responder.blocker("NewerData", f"{OWN}m3")["host"] == "m3"
-    responder.follow(histories(responder, "m2", "m3")[chosen])
+    responder.follow(require_histories(responder, "m2", "m3")[chosen])
     assert_only(responder, chosen)
 
 

@@ -36,15 +36,15 @@ quiet_lab = hosts_kit.quiet_lab
 ID = ask("id -un")
 
 
-def only(answers: dict[str, tuple[Result, ...]], host: str = "m1") -> Result:
+def get_answer(answers: dict[str, tuple[Result, ...]], host: str = "m1") -> Result:
     return answers[host][0]
 
 
-def cause(answer: Result) -> HostFailureCause | None:
+def get_cause(answer: Result) -> HostFailureCause | None:
     return answer.trouble.cause if answer.trouble else None
 
 
-def seen_key(bench: Bench) -> tuple[str, bytes]:
+def read_host_key(bench: Bench) -> tuple[str, bytes]:
     kind, blob = bench.host_key().split()
     return kind, base64.b64decode(blob)
 
@@ -57,19 +57,19 @@ def logins(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The hosts at which a login was tried, once for each attempt."""
     tried, log_in = [], Link._log_in
 
-    def counted(link: Link, *args: object) -> None:
+    def record_login(link: Link, *args: object) -> None:
         tried.append(link.address.name)
         log_in(link, *args)
 
-    monkeypatch.setattr(Link, "_log_in", counted)
+    monkeypatch.setattr(Link, "_log_in", record_login)
     return tried
 
 
 @pytest.mark.in_ci
 def test_an_unknown_host_is_refused_and_the_message_says_what_to_type(bench: Bench, hosts_file: Path) -> None:
     hosts_file.write_text("elsewhere ssh-ed25519 AAAA\n")
-    answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
-    kind, blob = seen_key(bench)
+    answer = get_answer(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
+    kind, blob = read_host_key(bench)
     assert answer.unknown
     assert answer.trouble
     assert answer.trouble.cause is HostFailureCause.KEY_UNKNOWN
@@ -85,7 +85,7 @@ def test_an_unknown_host_is_refused_and_the_message_says_what_to_type(bench: Ben
 
 
 def test_a_missing_known_hosts_file(bench: Bench, hosts_file: Path) -> None:
-    answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
+    answer = get_answer(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
     assert answer.unknown
     assert f"{hosts_file}: No such file" in answer.err
 
@@ -94,11 +94,11 @@ def test_a_missing_known_hosts_file(bench: Bench, hosts_file: Path) -> None:
 def test_a_changed_key_is_refused_loudly(bench: Bench, hosts_file: Path, logins: list[str]) -> None:
     other = bench.host_key("m2").split()[1]
     hosts_file.write_text(f"10.0.1.10 ssh-ed25519 {other}\n")
-    answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
+    answer = get_answer(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
     assert answer.unknown
     assert logins == ["m1"], "not tried again"
-    assert cause(answer) is HostFailureCause.KEY_CHANGED
-    _, blob = seen_key(bench)
+    assert get_cause(answer) is HostFailureCause.KEY_CHANGED
+    _, blob = read_host_key(bench)
     for words in (
         str(hosts_file),
         blob_fingerprint(blob),
@@ -111,9 +111,9 @@ def test_a_changed_key_is_refused_loudly(bench: Bench, hosts_file: Path, logins:
 def test_a_key_of_another_type_than_the_file_holds_is_refused(bench: Bench, hosts_file: Path, tmp_path: Path) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ecdsa", "-N", "", "-f", str(tmp_path / "k")], check=True)
     hosts_file.write_text("10.0.1.10 " + (tmp_path / "k.pub").read_text())
-    answer = only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
+    answer = get_answer(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]}))
     assert answer.unknown
-    assert cause(answer) is HostFailureCause.KEY_CHANGED
+    assert get_cause(answer) is HostFailureCause.KEY_CHANGED
     assert "ecdsa-sha2-nistp256" in answer.err
 
 
@@ -125,8 +125,8 @@ def test_the_type_that_the_file_holds_is_asked_for(bench: Bench, hosts_file: Pat
     hosts_file.write_text(f"[10.0.1.10]:2222 {pub}")
     subprocess.run(["ssh-keygen", "-q", "-H", "-f", str(hosts_file)], check=True, capture_output=True)
     ssh_hosts = bench.connect(known_hosts_file=hosts_file, port=2222)
-    assert only(ssh_hosts.ask({"m1": [ID]})).out == "root\n"
-    assert only(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]})).unknown, "port 22 is another host"
+    assert get_answer(ssh_hosts.ask({"m1": [ID]})).out == "root\n"
+    assert get_answer(bench.connect(known_hosts_file=hosts_file).ask({"m1": [ID]})).unknown, "port 22 is another host"
 
 
 def test_a_host_with_a_certificate_is_trusted_after_one_command(bench: Bench, hosts_file: Path, tmp_path: Path) -> None:
@@ -139,21 +139,21 @@ def test_a_host_with_a_certificate_is_trusted_after_one_command(bench: Bench, ho
     bench.lab.exec("m1", ["tee", "/root/host-cert.pub"], input=cert, check=True)
     bench.sshd(2222, "HostKey /etc/ssh/ssh_host_ed25519_key", "HostCertificate /root/host-cert.pub")
     hosts_file.write_text(f"@cert-authority [10.0.1.*]:2222 {(tmp_path / 'ca.pub').read_text()}")
-    assert only(bench.connect(known_hosts_file=hosts_file, port=2222).ask({"m1": [ID]})).out == "root\n"
+    assert get_answer(bench.connect(known_hosts_file=hosts_file, port=2222).ask({"m1": [ID]})).out == "root\n"
     fabric = {"known_hosts_file": hosts_file, "port": 2222, "transport": "fabric"}
-    answer = only(bench.connect(**fabric).ask({"m1": [ID]}))
+    answer = get_answer(bench.connect(**fabric).ask({"m1": [ID]}))
     assert answer.unknown
     assert "@cert-authority" in answer.err
     assert "ssh-keyscan" not in answer.err, "what that says is nobody's word"
     command = answer.err[answer.err.index("ssh -o") :]
     subprocess.run(["sh", "-c", command], check=True, stdin=subprocess.DEVNULL, timeout=scale_seconds(20))
-    assert only(bench.connect(**fabric).ask({"m1": [ID]})).out == "root\n"
+    assert get_answer(bench.connect(**fabric).ask({"m1": [ID]})).out == "root\n"
 
 
 # --- logins and sudo ------------------------------------------------------------------------------------------------
 
 
-def user(bench: Bench, name: str, shell: str = "/bin/sh", sudoers: str = "") -> None:
+def add_user(bench: Bench, name: str, shell: str = "/bin/sh", sudoers: str = "") -> None:
     bench.sh(
         f"grep -q ^{name}: /etc/passwd || echo {name}:x:$((3000 + $(wc -l </etc/passwd))):2000::/home/{name}:{shell} "
         f">>/etc/passwd; grep -q ^{name}: /etc/shadow || echo '{name}:*:19000:0:99999:7:::' >>/etc/shadow; "
@@ -171,26 +171,32 @@ ANCESTORS = "p=$$; while [ $p -gt 1 ]; do cat /proc/$p/comm; p=$(awk '{ print $4
 def test_sudo_without_a_password_makes_root(bench: Bench) -> None:
     ssh_hosts = bench.connect("m1", "m2", user="ops")
     assert {h: r[0].out for h, r in ssh_hosts.ask({"m1": [ID], "m2": [ID]}).items()} == {"m1": "root\n", "m2": "root\n"}
-    assert only(bench.connect(user="ops", sudo="never").ask({"m1": [ID]})).out == "ops\n"
-    assert "sudo\n" in only(bench.connect(user="root", sudo="always").ask({"m1": [ask(ANCESTORS)]})).out
-    assert "sudo\n" not in only(bench.connect(user="root").ask({"m1": [ask(ANCESTORS)]})).out
+    assert get_answer(bench.connect(user="ops", sudo="never").ask({"m1": [ID]})).out == "ops\n"
+    assert "sudo\n" in get_answer(bench.connect(user="root", sudo="always").ask({"m1": [ask(ANCESTORS)]})).out
+    assert "sudo\n" not in get_answer(bench.connect(user="root").ask({"m1": [ask(ANCESTORS)]})).out
 
 
 @pytest.mark.in_ci
-@pytest.mark.parametrize(("name", "sudoers"), [("nopass", "ALL=(ALL:ALL) ALL"), ("stranger", "")])
+@pytest.mark.parametrize(
+    ("name", "sudoers"),
+    [
+        pytest.param("nopass", "ALL=(ALL:ALL) ALL", id="rule-needs-a-password"),
+        pytest.param("stranger", "", id="not-in-sudoers"),
+    ],
+)
 def test_sudo_that_wants_a_password_is_named(bench: Bench, name: str, sudoers: str) -> None:
-    user(bench, name, sudoers=sudoers)
+    add_user(bench, name, sudoers=sudoers)
     refusal = bench.sh(f"setpriv --reuid {name} sudo -n true 2>&1", check=False).strip()  # sudo-rs has other words
     assert refusal.startswith("sudo")
     ssh_hosts = bench.connect(user=name)
     for answer in (
-        only(ssh_hosts.ask({"m1": [ID]})),
+        get_answer(ssh_hosts.ask({"m1": [ID]})),
         ssh_hosts.act({"m1": [do("touch /root/t/ran")]}, bench.key(), ListRecorder())["m1"],
         ssh_hosts.act({"m1": [do("touch /root/t/ran", skips_wrapper=True)]}, bench.key(), ListRecorder())["m1"],
         ssh_hosts.wait_idle_and_claim(["m1"], 1)["m1"],
     ):
         assert answer.code == 1
-        assert cause(answer) is HostFailureCause.SUDO_REFUSED
+        assert get_cause(answer) is HostFailureCause.SUDO_REFUSED
         assert refusal in answer.err
         assert "NOPASSWD" in answer.err
     assert bench.sh("ls /root/t") == ""
@@ -199,7 +205,7 @@ def test_sudo_that_wants_a_password_is_named(bench: Bench, name: str, sudoers: s
 @pytest.mark.in_ci
 def test_a_refused_login_names_the_key_and_is_not_tried_again(bench: Bench, tmp_path: Path, logins: list[str]) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(tmp_path / "k")], check=True)
-    answer = only(bench.connect(identity_file=tmp_path / "k").ask({"m1": [ID]}))
+    answer = get_answer(bench.connect(identity_file=tmp_path / "k").ask({"m1": [ID]}))
     assert answer.unknown
     assert logins == ["m1"]
     assert answer.trouble
@@ -207,18 +213,18 @@ def test_a_refused_login_names_the_key_and_is_not_tried_again(bench: Bench, tmp_
     assert mentions(answer.trouble.text, " root ", str(tmp_path / "k"))
     assert answer.err.endswith(f"ssh -i {tmp_path / 'k'} root@{bench.lab.nodes[0].ip} true")
     subprocess.run(["ssh-keygen", "-q", "-p", "-N", "secret", "-f", str(tmp_path / "k")], check=True)
-    locked = only(bench.connect(identity_file=tmp_path / "k").ask({"m1": [ID]}))
+    locked = get_answer(bench.connect(identity_file=tmp_path / "k").ask({"m1": [ID]}))
     assert locked.unknown
     assert locked.err != answer.err, "a key with a passphrase has a reason of its own"
     assert "encrypted" not in locked.err, "and not paramiko's"
-    answer = only(bench.connect(identity_file=tmp_path / "none").ask({"m1": [ID]}))
-    assert cause(answer) is HostFailureCause.SETTINGS
+    answer = get_answer(bench.connect(identity_file=tmp_path / "none").ask({"m1": [ID]}))
+    assert get_cause(answer) is HostFailureCause.SETTINGS
     assert str(tmp_path / "none") in answer.err
 
 
 def test_a_file_that_is_not_a_private_key_is_named_and_no_login_is_advised(bench: Bench, tmp_path: Path) -> None:
     (tmp_path / "text.db").write_text("no key\n")
-    answer = only(bench.connect(identity_file=tmp_path / "text.db").ask({"m1": [ID]}))
+    answer = get_answer(bench.connect(identity_file=tmp_path / "text.db").ask({"m1": [ID]}))
     assert answer.unknown
     assert str(tmp_path / "text.db") in answer.err
     assert answer.trouble
@@ -233,21 +239,23 @@ def test_an_agents_key_serves(bench: Bench, tmp_path: Path, monkeypatch: pytest.
             time.sleep(0.01)
         monkeypatch.setenv("SSH_AUTH_SOCK", str(path))
         subprocess.run(["ssh-add", "-q", str(bench.lab.identity)], check=True)
-        assert only(bench.connect(identity_file=None).ask({"m1": [ID]})).out == "root\n"
+        assert get_answer(bench.connect(identity_file=None).ask({"m1": [ID]})).out == "root\n"
     finally:
         agent.terminate()
         agent.wait()
 
 
 def test_a_login_shell_that_talks_and_one_that_is_none(bench: Bench) -> None:
-    user(bench, "chatty", "/bin/bash", "ALL=(ALL:ALL) NOPASSWD: ALL")
+    add_user(bench, "chatty", "/bin/bash", "ALL=(ALL:ALL) NOPASSWD: ALL")
     bench.sh("echo 'echo welcome; echo trouble >&2' >/home/chatty/.bashrc")
-    answer = only(bench.connect(user="chatty").ask({"m1": [ask("echo out; echo err >&2")]}))
-    assert (answer.code, answer.out, answer.err) == (0, "out\n", "err\n"), answer
-    user(bench, "nobodyhome", "/usr/sbin/nologin")
-    answer = only(bench.connect(user="nobodyhome").ask({"m1": [ID]}))
+    answer = get_answer(bench.connect(user="chatty").ask({"m1": [ask("echo out; echo err >&2")]}))
+    assert answer.code == 0, answer
+    assert answer.out == "out\n"
+    assert answer.err == "err\n"
+    add_user(bench, "nobodyhome", "/usr/sbin/nologin")
+    answer = get_answer(bench.connect(user="nobodyhome").ask({"m1": [ID]}))
     assert answer.code == 1
-    assert cause(answer) is HostFailureCause.SHELL_UNUSABLE
+    assert get_cause(answer) is HostFailureCause.SHELL_UNUSABLE
 
 
 @pytest.mark.parametrize("shell", ["tcsh", "csh", "fish", "zsh", "ksh"])
@@ -255,10 +263,10 @@ def test_arguments_arrive_unchanged_through_other_login_shells(bench: Bench, she
     path = shutil.which(shell)
     if path is None:
         pytest.skip(f"{shell} is not on this machine")
-    user(bench, f"u{shell}", path, "ALL=(ALL:ALL) NOPASSWD: ALL")
+    add_user(bench, f"u{shell}", path, "ALL=(ALL:ALL) NOPASSWD: ALL")
     ssh_hosts = bench.connect(user=f"u{shell}")
     word = 'it\'s "so" $HOME `id` !! \\ *\n;'
-    assert only(ssh_hosts.ask({"m1": [Command(("printf", "%s", word), changes=False)]})).out == word
+    assert get_answer(ssh_hosts.ask({"m1": [Command(("printf", "%s", word), changes=False)]})).out == word
     assert ssh_hosts.act({"m1": [Command(("printf", "%s", word))]}, bench.key(), ListRecorder())["m1"].out == word
 
 
@@ -268,22 +276,30 @@ def test_arguments_arrive_unchanged_through_other_login_shells(bench: Bench, she
 @pytest.mark.in_ci
 def test_through_a_jump_host_with_strict_keys_at_each(bench: Bench, hosts_file: Path) -> None:
     ssh_hosts = bench.connect("m2", jump="root@10.0.1.10:22")
-    assert only(ssh_hosts.ask({"m2": [ask("hostname")]}), "m2").out == "m2\n"
+    assert get_answer(ssh_hosts.ask({"m2": [ask("hostname")]}), "m2").out == "m2\n"
     hosts_file.write_text("\n".join(bench.known(without="m1").values()))
-    answer = only(bench.connect("m2", jump="root@10.0.1.10", known_hosts_file=hosts_file).ask({"m2": [ID]}), "m2")
+    ssh_hosts = bench.connect("m2", jump="root@10.0.1.10", known_hosts_file=hosts_file)
+    answer = get_answer(ssh_hosts.ask({"m2": [ID]}), "m2")
     assert answer.unknown
     assert "10.0.1.10:22" in answer.err
     assert answer.trouble
     assert answer.trouble.cause is HostFailureCause.KEY_UNKNOWN
     hosts_file.write_text("\n".join(bench.known(without="m2").values()))
-    answer = only(bench.connect("m2", jump="root@10.0.1.10", known_hosts_file=hosts_file).ask({"m2": [ID]}), "m2")
+    ssh_hosts = bench.connect("m2", jump="root@10.0.1.10", known_hosts_file=hosts_file)
+    answer = get_answer(ssh_hosts.ask({"m2": [ID]}), "m2")
     assert "10.0.1.10:22" not in answer.err
     assert "10.0.1.11" in answer.err
     assert answer.trouble
     assert answer.trouble.cause is HostFailureCause.KEY_UNKNOWN
 
 
-@pytest.mark.parametrize("way", ["ProxyCommand ssh -F {config} -W %h:%p m1", "ProxyJump root@m1"])
+@pytest.mark.parametrize(
+    "way",
+    [
+        pytest.param("ProxyCommand ssh -F {config} -W %h:%p m1", id="proxy-command"),
+        pytest.param("ProxyJump root@m1", id="proxy-jump"),
+    ],
+)
 def test_the_users_ssh_config_leads_the_way(
     bench: Bench,
     tmp_path: Path,
@@ -298,14 +314,15 @@ def test_the_users_ssh_config_leads_the_way(
     monkeypatch.setenv("HOME", str(tmp_path))
     ssh_hosts = bench.fleet(bench.target("m2", "behind", identity_file=None, connect_timeout=15.0))
     agent = ask("hostname; ls -d /tmp/ssh-*/agent.* 2> /dev/null || echo none")
-    assert only(ssh_hosts.ask({"m2": [agent]}), "m2").out == "m2\nnone\n"
+    assert get_answer(ssh_hosts.ask({"m2": [agent]}), "m2").out == "m2\nnone\n"
     peers = ask("ss -Htn state established '( sport = :22 )' | awk '{ print $4 }'")
-    assert any(line.startswith("10.0.1.10:") for line in only(ssh_hosts.ask({"m2": [peers]}), "m2").out.splitlines())
+    addresses = get_answer(ssh_hosts.ask({"m2": [peers]}), "m2").out.splitlines()
+    assert any(address.startswith("10.0.1.10:") for address in addresses)
     # with a permanent neighbour, m1 does not hear from its own kernel that m2 is gone
     bench.sh("set -- $(ip neigh show 10.0.1.11); ip neigh replace 10.0.1.11 dev $3 lladdr $5 nud permanent")
     begun = time.monotonic()
     with meanwhile(1.0, lambda: bench.lab.unplug("m2")):
-        answer = only(ssh_hosts.ask({"m2": [ask("sleep 60", 60)]}), "m2")
+        answer = get_answer(ssh_hosts.ask({"m2": [ask("sleep 60", 60)]}), "m2")
     bench.sh("ip neigh del 10.0.1.11 dev $(ip -o neigh show 10.0.1.11 | cut -d ' ' -f 3)")
     assert answer.unknown
     assert time.monotonic() - begun < scale_seconds(40), "the far end is asked whether it lives"
@@ -316,12 +333,12 @@ def test_a_fabric_file_changes_nothing_and_a_broken_ssh_config_is_named(
 ) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     (tmp_path / ".fabric.yaml").write_text("gateway: nobody.invalid\nconnect_kwargs: {look_for_keys: 7}\nuser: eve\n")
-    assert only(bench.connect().ask({"m1": [ID]})).out == "root\n"
+    assert get_answer(bench.connect().ask({"m1": [ID]})).out == "root\n"
     (tmp_path / ".ssh").mkdir()
     (tmp_path / ".ssh" / "config").write_text("Match nonsense\n")
-    answer = only(bench.connect().ask({"m1": [ID]}))
+    answer = get_answer(bench.connect().ask({"m1": [ID]}))
     assert answer.unknown
-    assert cause(answer) is HostFailureCause.SETTINGS
+    assert get_cause(answer) is HostFailureCause.SETTINGS
     assert f"{tmp_path}/.ssh/config" in answer.err
 
 
@@ -352,18 +369,18 @@ def test_a_server_that_is_too_busy_is_tried_again(bench: Bench) -> None:
     with meanwhile(1.5, blocker.close):
         ssh_hosts = bench.connect(port=2222, connect_timeout=10.0)
         begun = time.monotonic()
-        assert only(ssh_hosts.ask({"m1": [ID]})).out == "root\n"
+        assert get_answer(ssh_hosts.ask({"m1": [ID]})).out == "root\n"
         assert time.monotonic() - begun > 1
     many = [bench.connect(port=2222, connect_timeout=10.0) for _ in range(4)]
     answers: list[Result] = []
-    threads = [threading.Thread(target=lambda f=f: answers.append(only(f.ask({"m1": [ID]})))) for f in many]
+    threads = [threading.Thread(target=lambda f=f: answers.append(get_answer(f.ask({"m1": [ID]})))) for f in many]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
     assert [a.out for a in answers] == ["root\n"] * 4
     with socket.create_connection(("10.0.1.10", 2222)):
-        answer = only(bench.connect(port=2222, connect_timeout=2.0).ask({"m1": [ID]}))
+        answer = get_answer(bench.connect(port=2222, connect_timeout=2.0).ask({"m1": [ID]}))
     assert answer.unknown
     assert "MaxStartups" in answer.err
 
@@ -374,7 +391,7 @@ def test_the_connection_uses_the_preferred_cipher_and_tcp_options(bench: Bench) 
         file.write(f"[10.0.1.10]:2222 {bench.host_key()}\n")
     for port, cipher in ((22, "aes128-gcm@openssh.com"), (2222, "aes256-ctr")):
         ssh_hosts = bench.connect(port=port)
-        assert only(ssh_hosts.ask({"m1": [ID]})).out == "root\n"
+        assert get_answer(ssh_hosts.ask({"m1": [ID]})).out == "root\n"
         link = ssh_hosts._links["m1"]
         assert link._connections[0].transport.local_cipher == cipher
         (sock,) = link._sockets
@@ -396,7 +413,7 @@ def test_one_dead_host_hides_nothing_of_the_others(bench: Bench) -> None:
     assert [r.out for r in answers["m1"] + answers["m3"]] == ["root\n"] * 4
     assert [r.unknown for r in answers["m2"]] == [True, True]
     bench.lab.plug("m2")
-    assert only(ssh_hosts.ask({"m2": [ID]}), "m2").out == "root\n", "a dead connection is opened again"
+    assert get_answer(ssh_hosts.ask({"m2": [ID]}), "m2").out == "root\n", "a dead connection is opened again"
 
 
 def test_a_link_that_dies_is_noticed_in_seconds_and_what_was_answered_counts(bench: Bench) -> None:
@@ -428,28 +445,31 @@ def test_a_connection_that_breaks_is_asked_once_more(bench: Bench) -> None:
 def test_the_next_script_finds_its_shell_there_and_a_dead_one_is_replaced(bench: Bench) -> None:
     """Opening a shell takes two round trips and four programs: it is done once."""
 
-    def shells() -> list[str]:
+    def list_shells() -> list[str]:
         """Those of the connections that are open now; an earlier one's may still be waiting for what it was told."""
         return bench.sh(f"pgrep -fx '/bin/sh -s' -P {','.join(map(str, bench.sessions()))} || true").split()
 
     ssh_hosts = bench.connect()
-    assert only(ssh_hosts.ask({"m1": [ID]})).ok
-    (first,) = shells()
+    assert get_answer(ssh_hosts.ask({"m1": [ID]})).ok
+    (first,) = list_shells()
     act = ssh_hosts.act({"m1": [do("echo done")]}, bench.key(), ListRecorder())["m1"]
-    assert (act.out, only(ssh_hosts.ask({"m1": [ID]})).out, shells()) == ("done\n", "root\n", [first])
+    assert act.out == "done\n"
+    assert get_answer(ssh_hosts.ask({"m1": [ID]})).out == "root\n"
+    assert list_shells() == [first]
     bench.sh(f"kill -KILL {first}")
     time.sleep(0.3)
-    assert only(ssh_hosts.ask({"m1": [ID]})).out == "root\n", "a dead one is no answer"
-    (second,) = shells()
+    assert get_answer(ssh_hosts.ask({"m1": [ID]})).out == "root\n", "a dead one is no answer"
+    (second,) = list_shells()
     assert second != first
     bench.cut()
-    assert only(ssh_hosts.ask({"m1": [ID]})).out == "root\n", "nor is one of a dead connection"
+    assert get_answer(ssh_hosts.ask({"m1": [ID]})).out == "root\n", "nor is one of a dead connection"
 
 
 def test_a_script_leaves_nothing_of_itself_in_the_shell(bench: Bench) -> None:
     ssh_hosts = bench.connect()
-    assert only(ssh_hosts.ask({"m1": [ask("cd /tmp; umask 0; LEFT=1; export LEFT; cat")]})).out == "", "nothing to read"
-    seen = only(ssh_hosts.ask({"m1": [ask("pwd; umask; echo ${LEFT-none}; ls /proc/self/fd")]})).out.split()
+    answer = get_answer(ssh_hosts.ask({"m1": [ask("cd /tmp; umask 0; LEFT=1; export LEFT; cat")]}))
+    assert answer.out == "", "nothing to read"
+    seen = get_answer(ssh_hosts.ask({"m1": [ask("pwd; umask; echo ${LEFT-none}; ls /proc/self/fd")]})).out.split()
     assert seen == ["/root", "0077", "none", "0", "1", "2", "3"], "3 is the list's own"
 
 
@@ -462,18 +482,19 @@ def test_what_may_still_print_shares_no_shell_with_what_comes_next(bench: Bench,
         command = ask(f"setsid sh -c '{late} wait' & sleep 30", timeout=1.0)
     ssh_hosts = bench.connect()
     ssh_hosts.ask({"m1": [command]})
-    answer = only(ssh_hosts.ask({"m1": [ask("sleep 2; echo mine")]}))
-    assert (answer.out, answer.err) == ("mine\n", "")
+    answer = get_answer(ssh_hosts.ask({"m1": [ask("sleep 2; echo mine")]}))
+    assert answer.out == "mine\n"
+    assert answer.err == ""
 
 
-def shell_of(bench: Bench) -> int:
+def find_shell(bench: Bench) -> int:
     return int(bench.sh(f"pgrep -fx '/bin/sh -s' -P {','.join(map(str, bench.sessions()))}"))
 
 
 def test_a_shell_that_is_frozen_is_replaced_and_nothing_gets_lost(bench: Bench) -> None:
     ssh_hosts = bench.connect(connect_timeout=5.0)
-    assert only(ssh_hosts.ask({"m1": [ID]})).ok
-    bench.sh(f"kill -STOP {shell_of(bench)}")
+    assert get_answer(ssh_hosts.ask({"m1": [ID]})).ok
+    bench.sh(f"kill -STOP {find_shell(bench)}")
     began = time.monotonic()
     assert ssh_hosts.act({"m1": [do("echo once >>/root/t/ran", timeout=5)]}, bench.key(), ListRecorder())["m1"].ok
     assert time.monotonic() - began < scale_seconds(10), "its time to connect, and no more"
@@ -483,20 +504,22 @@ def test_a_shell_that_is_frozen_is_replaced_and_nothing_gets_lost(bench: Bench) 
 def test_a_script_that_is_killed_is_no_silence(bench: Bench) -> None:
     """Its shell goes with it: else all the time of a question, or of a restore, would be waited for in vain."""
     ssh_hosts = bench.connect()
-    assert only(ssh_hosts.ask({"m1": [ID]})).ok
-    killed = only(ssh_hosts.ask({"m1": [ask("kill -9 $(ps -o ppid= -p $PPID)", timeout=3600)]}))
+    assert get_answer(ssh_hosts.ask({"m1": [ID]})).ok
+    killed = get_answer(ssh_hosts.ask({"m1": [ask("kill -9 $(ps -o ppid= -p $PPID)", timeout=3600)]}))
     assert killed.unknown
-    assert only(ssh_hosts.ask({"m1": [ID]})).ok
+    assert get_answer(ssh_hosts.ask({"m1": [ID]})).ok
 
 
 def test_a_login_shell_that_just_exits_with_0_is_reported_as_unusable(bench: Bench) -> None:
     bench.sh("cp /etc/passwd /root/t/passwd; sed -i 's|^\\(ops:.*:\\)[^:]*$|\\1/bin/true|' /etc/passwd")
     try:
-        answer = only(bench.connect(user="ops").ask({"m1": [ID]}))
+        answer = get_answer(bench.connect(user="ops").ask({"m1": [ID]}))
     finally:
         bench.sh("cp /root/t/passwd /etc/passwd")
-    assert (answer.ok, answer.unknown) == (False, False)
-    assert (answer.code, cause(answer)) == (remote_command.NO_SHELL, HostFailureCause.SHELL_UNUSABLE)
+    assert not answer.ok
+    assert not answer.unknown
+    assert answer.code == remote_command.NO_SHELL
+    assert get_cause(answer) is HostFailureCause.SHELL_UNUSABLE
 
 
 def test_a_host_whose_sshd_hangs_is_given_up(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -505,19 +528,22 @@ def test_a_host_whose_sshd_hangs_is_given_up(bench: Bench, monkeypatch: pytest.M
     assert len(ssh_hosts.ask({"m1": [ID], "m2": [ID]})) == 2
     (pid,) = bench.sessions()
     bench.sh(f"kill -STOP {pid}")
-    assert only(ssh_hosts.ask({"m1": [ID]})).out == "root\n", "a connection that hangs is replaced"
+    assert get_answer(ssh_hosts.ask({"m1": [ID]})).out == "root\n", "a connection that hangs is replaced"
     (_, pid) = bench.sessions()
     bench.sh(f"kill -STOP {pid} $(cat /run/sshd.pid)")
     begun = time.monotonic()
     answers = ssh_hosts.ask({"m1": [ID], "m2": [ID]})
     bench.sh(f"kill -CONT {pid} $(cat /run/sshd.pid)")
     assert time.monotonic() - begun < scale_seconds(30)
-    assert (answers["m1"][0].unknown, answers["m2"][0].out) == (True, "root\n")
+    assert answers["m1"][0].unknown
+    assert answers["m2"][0].out == "root\n"
 
 
 def test_a_command_that_hangs_is_ended_there(bench: Bench) -> None:
     first, second = bench.connect().ask({"m1": [ask("echo before; sleep 4711", 1), ask("echo after")]})["m1"]
-    assert (first.code, first.out, second.out) == (124, "before\n", "after\n")
+    assert first.code == 124
+    assert first.out == "before\n"
+    assert second.out == "after\n"
     assert bench.sh("pgrep -f 'sleep 471[1]'", check=False) == ""
 
 
@@ -527,7 +553,8 @@ def test_fifty_megabytes_are_cut_and_cost_little(bench: Bench) -> None:
         "m1"
     ]
     assert time.process_time() - begun < 20
-    assert (first.code, second.out) == (3, "after\n")
+    assert first.code == 3
+    assert second.out == "after\n"
     assert len(first.err) < remote_command.MAX_OUTPUT_BYTES + 100
     assert f"[cut here: {50_000_000 - remote_command.MAX_OUTPUT_BYTES} bytes more]" in first.err
 
@@ -572,7 +599,9 @@ def test_closing_never_waits_and_no_thread_holds_the_process(bench: Bench) -> No
         text=True,
         check=False,
     )
-    assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
+    assert done.returncode == 0, done.stderr
+    assert done.stdout == ""
+    assert done.stderr == ""
     bench.sh("kill $(pgrep -f '^sleep 4712$')", check=False)  # it would have outlasted the test
 
 

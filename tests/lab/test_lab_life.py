@@ -26,7 +26,7 @@ from tests.support.patience import eventually
 pytestmark = pytest.mark.lab
 
 
-def members(lab: Lab, through: str = "m1") -> list[dict[str, Any]]:
+def list_members(lab: Lab, through: str = "m1") -> list[dict[str, Any]]:
     pki = "/etc/kubernetes/pki/etcd"
     tls = [f"--cacert={pki}/ca.crt", f"--cert={pki}/server.crt", f"--key={pki}/server.key"]
     argv = ["etcdctl", "--endpoints=https://127.0.0.1:2379", *tls, "endpoint", "status", "--cluster", "-w", "json"]
@@ -38,7 +38,7 @@ def get(lab: Lab, host: str, path: str) -> subprocess.CompletedProcess[str]:
     return lab.exec(host, ["kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf", "get", "--raw", path])
 
 
-def traces(name: str) -> dict[str, object]:
+def find_traces(name: str) -> dict[str, object]:
     """All that a lab of this name could leave on this machine."""
     marks = str(ROOT / name)
     mounts = [line for line in Path("/proc/mounts").read_text().splitlines() if marks in line or "runbook-lab" in line]
@@ -57,7 +57,7 @@ def traces(name: str) -> dict[str, object]:
     return {"mounts": mounts, "processes": processes, "links": names, "directory": (ROOT / name).exists()}
 
 
-def in_use(namespace: str) -> bool:
+def is_in_use(namespace: str) -> bool:
     """Whether any process is in this network namespace."""
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit():
@@ -70,7 +70,7 @@ def in_use(namespace: str) -> bool:
 
 
 def test_up_makes_a_healthy_tls_cluster(lab: Lab) -> None:
-    status = members(lab)
+    status = list_members(lab)
     assert len(status) == 3
     clusters = {s["Status"]["header"]["cluster_id"] for s in status}
     assert len(clusters) == 1
@@ -124,7 +124,7 @@ def test_a_crash_closes_no_connection(lab: Lab) -> None:
 
 
 def test_an_unplugged_host_runs_on_and_stays_unplugged_over_a_boot(lab: Lab) -> None:
-    def reachable() -> bool:
+    def is_reachable() -> bool:
         host = lab.status()["hosts"][1]
         return bool(host["ssh"])
 
@@ -137,7 +137,7 @@ def test_an_unplugged_host_runs_on_and_stays_unplugged_over_a_boot(lab: Lab) -> 
     lab.boot("m2")
     assert lab.exec("operator", argv).returncode != 0
     lab.plug("m2")
-    eventually("m2 answers again", reachable)
+    eventually("m2 answers again", is_reachable)
 
 
 def test_hosts_see_nothing_of_this_machine_or_of_each_other(lab: Lab) -> None:
@@ -156,27 +156,27 @@ def test_hosts_see_nothing_of_this_machine_or_of_each_other(lab: Lab) -> None:
 
 def test_down_leaves_nothing_also_after_a_crashed_host(fresh_lab: Callable[..., Lab]) -> None:
     lab = fresh_lab(nodes=3)
-    before = {**traces(lab.name), "mounts": [], "processes": [], "directory": False}
-    assert traces(lab.name)["processes"], "the search for traces finds nothing even of a lab that is up"
+    before = {**find_traces(lab.name), "mounts": [], "processes": [], "directory": False}
+    assert find_traces(lab.name)["processes"], "the search for traces finds nothing even of a lab that is up"
     listed = subprocess.run(["ip", "netns", "list"], capture_output=True, text=True, check=True).stdout
     pids = [lab.holder(), *(pid for h in lab.hosts if (pid := lab.host_pid(h.name)))]
     networks = [os.readlink(f"/proc/{pid}/ns/net") for pid in pids]
     assert len(set(networks)) == 4
-    assert all(in_use(n) for n in networks)
+    assert all(is_in_use(n) for n in networks)
     lab.crash("m1")
     assert lab.down() is True
-    assert traces(lab.name) == before
-    assert not any(in_use(n) for n in networks)
+    assert find_traces(lab.name) == before
+    assert not any(is_in_use(n) for n in networks)
     assert subprocess.run(["ip", "netns", "list"], capture_output=True, text=True, check=True).stdout == listed
     assert lab.down() is False
     assert not lab.is_up
     assert not lab.layout.lock.exists()
 
 
-@pytest.mark.parametrize("after", [0.02, 0.15, 0.3, 0.45, 0.6, 0.8, 1.2])
+@pytest.mark.parametrize("after", [0.02, 0.15, 0.3, 0.45, 0.6, 0.8, 1.2], ids="after-{}-seconds".format)
 def test_down_leaves_nothing_after_up_was_killed(after: float) -> None:
     name = f"{NAME}-kill"
-    before = traces(name)
+    before = find_traces(name)
     code = f"from runbook.lab import Lab; Lab.up({name!r})"
     process = subprocess.Popen([sys.executable, "-c", code], stderr=subprocess.DEVNULL)
     limit = time.monotonic() + 20
@@ -187,7 +187,7 @@ def test_down_leaves_nothing_after_up_was_killed(after: float) -> None:
     process.kill()
     process.wait()
     Lab(name).down()
-    eventually("nothing is left", lambda: traces(name) == before, within=5)
+    eventually("nothing is left", lambda: find_traces(name) == before, within=5)
 
 
 def test_a_lab_killed_half_way_up_can_be_brought_up_again(fresh_lab: Callable[..., Lab]) -> None:
@@ -243,14 +243,16 @@ def test_the_lab_commands_work_and_refuse_unknown_names(lab: Lab, tmp_path: Path
         return result.exit_code, result.output
 
     code, output = run("status", "--output", "json")
-    assert (code, json.loads(output)["known_hosts"]) == (0, str(lab.known_hosts))
+    assert code == 0
+    assert json.loads(output)["known_hosts"] == str(lab.known_hosts)
     assert run("crash", "m7")[0] == 2
     file = tmp_path / "s.db"
     assert run("snapshot", str(file))[0] == 0
     assert file.stat().st_mode & 0o777 == 0o600
     assert file.stat().st_size % 512 == 32
     code, output = run("fill", "--objects", "30", "--output", "json")
-    assert (code, json.loads(output)["objects"] >= 30) == (0, True)
+    assert code == 0
+    assert json.loads(output)["objects"] >= 30
     assert CliRunner().invoke(cli, ["--name", "no-such-lab", "status"]).exit_code == 2
     assert CliRunner().invoke(cli, ["--name", "no-such-lab", "exec", "m1", "true"]).exit_code == 2
 
@@ -260,7 +262,8 @@ def test_exec_is_binary_clean_and_passes_the_exit_code(lab: Lab) -> None:
     words = ["--name", lab.name, "exec", "cp1", "--", "sh", "-c", "cat; exit 7"]
     code = f"from runbook.cli.lab import lab; lab({words!r})"
     done = subprocess.run([sys.executable, "-c", code], input=data, capture_output=True, check=False)
-    assert (done.returncode, done.stdout) == (7, data)
+    assert done.returncode == 7
+    assert done.stdout == data
     with pytest.raises(subprocess.TimeoutExpired):
         lab.exec("m1", ["sleep", "61"], timeout=0.5)
     eventually("the timed-out command is gone", lambda: lab.exec("m1", ["pgrep", "-f", "sleep 61"]).returncode == 1)

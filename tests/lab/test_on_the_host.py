@@ -71,14 +71,14 @@ def test_a_run_goes_on_after_a_closed_terminal_and_a_reboot_and_is_adopted(fresh
     sh(lab, "m1", "mount --bind /root /root; mount -o remount,bind,noexec /root")
     type_in(lab, "m1", "sudo ./runbook init --local --snapshot /root/etcd.db -o plan.yaml", SUDO)
 
-    def status() -> dict:
+    def read_status() -> dict:
         return json.loads(sh(lab, "m1", f"/home/{USER}/runbook status --output json"))
 
     # A kubelet that does not act keeps the run in its outage, however slow this test is.
     freeze = "while [ -e /etc/kubernetes/manifests/kube-apiserver.yaml ]; do sleep 0.02; done; systemctl stop kubelet"
     line = f"sudo sh -c '({freeze}; echo FROZEN) & exec ./runbook run plan.yaml'"
     type_in(lab, "m1", line, {**SUDO, "FROZEN": None}, None)
-    eventually("the run is left", lambda: "runbook resume" in status()["next"][0], every=1)
+    eventually("the run is left", lambda: "runbook resume" in read_status()["next"][0], every=1)
     lab.crash("m1")
     lab.boot("m1")
     type_in(lab, "m1", next_command(type_in(lab, "m1", "sudo ./runbook status", SUDO), "resume"), SUDO)
@@ -110,7 +110,9 @@ def test_one_host_and_one_password_are_enough_for_a_restore_of_three(three, prog
     sh(lab, "m3", f"echo '{USER} ALL=(ALL:ALL) NOPASSWD: ALL' >> /etc/sudoers")
     answers = {"[sudo] password": ["wrong", PASSWORD], VISIT: "y", TRUST: "yes"}
     shown = type_in(lab, "m1", "./runbook triage --log-file triage.log", answers)
-    assert [shown.count(question) for question in answers] == [2, 1, 2]
+    assert shown.count("[sudo] password") == 2
+    assert shown.count(VISIT) == 1
+    assert shown.count(TRUST) == 2
     assert shown.count(" serves ") >= 3
     others = " ".join(f"--host {USER}@{host.ip}" for host in lab.nodes[1:])
     type_in(lab, "m1", f"./runbook init --local {others} --snapshot host://m2/root/etcd.db -o plan.yaml", SUDO)
@@ -135,14 +137,18 @@ def test_a_new_host_key_needs_a_yes_and_a_changed_one_is_refused(three, transpor
     init = f"./runbook init --host {USER}@m2 --ssh-transport {transport} -o plan.yaml --force"
     shown = type_in(lab, "m1", init, {TRUST: "no"}, 3)
     fingerprint = sh(lab, "m2", "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub").split()[1]
-    assert (shown.count(TRUST), fingerprint in shown, "host-key-unknown" in shown) == (1, True, True)
+    assert shown.count(TRUST) == 1
+    assert fingerprint in shown
+    assert "host-key-unknown" in shown
     sh(lab, "m1", f"[ ! -s {known} ]")
     shown = type_in(lab, "m1", init, {TRUST: fingerprint, "[sudo] password": "wrong"}, 3)
-    assert (shown.count("[sudo]"), "sudo-refused" in shown) == (3, True)
+    assert shown.count("[sudo]") == 3
+    assert "sudo-refused" in shown
     type_in(lab, "m1", f"ssh -o BatchMode=yes m2 true && {init}", SUDO)
     sh(lab, "m1", f'echo "m2 $(cat /etc/ssh/ssh_host_ed25519_key.pub)" > {known}')
     shown = type_in(lab, "m1", init, {TRUST: "yes"}, 3)
-    assert (TRUST in shown, "host-key-changed" in shown) == (False, True)
+    assert TRUST not in shown
+    assert "host-key-changed" in shown
 
 
 def test_a_script_starts_from_one_host_a_kubeconfig_or_an_inventory(responder, tmp_path, monkeypatch):
@@ -152,13 +158,13 @@ def test_a_script_starts_from_one_host_a_kubeconfig_or_an_inventory(responder, t
     monkeypatch.setenv("PATH", str(tmp_path / "bin"), prepend=":")
     (tmp_path / "hosts.ini").write_text("[etcd]\n10.0.1.[10:12] ansible_user=ops\n")
 
-    def unread(*options) -> list[str]:
+    def list_unnamed_hosts(*options) -> list[str]:
         login = ("--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
         return sorted(
             json.loads(responder.runbook("triage", *options, *login, "--output=json").stdout)["unnamed_hosts"]
         )
 
-    assert unread("--host", "ops@10.0.1.11") == ["10.0.1.10", "10.0.1.12"]
-    assert unread("--host", "ops@10.0.1.11", "--discover") == []
-    assert unread("--kubeconfig", lab.kubeconfig) == []
-    assert unread("--inventory", tmp_path / "hosts.ini") == []
+    assert list_unnamed_hosts("--host", "ops@10.0.1.11") == ["10.0.1.10", "10.0.1.12"]
+    assert list_unnamed_hosts("--host", "ops@10.0.1.11", "--discover") == []
+    assert list_unnamed_hosts("--kubeconfig", lab.kubeconfig) == []
+    assert list_unnamed_hosts("--inventory", tmp_path / "hosts.ini") == []

@@ -28,7 +28,7 @@ def responder(lab: Lab, tmp_path: Path) -> LabDriver:
     return furnished(LabDriver(enlarged(lab), tmp_path))
 
 
-def at(step: str, to: str = "ACTING"):
+def match_step(step: str, to: str = "ACTING"):
     return lambda line: (line.get("step"), line.get("to")) == (step, to)
 
 
@@ -39,7 +39,7 @@ def test_a_member_is_replaced_while_the_cluster_takes_writes(responder: LabDrive
     on(responder, "m2", "mv /usr/local/bin/etcdctl /root")  # as on a stock host, only etcd's container has one
     digest = responder.runbook("preview", "--check", file).stdout.split()[-1]
     with writing(responder, "m1") as writes:
-        responder.kill_at(("run", file, "--approve", digest), at("AddLearner-1"))
+        responder.kill_at(("run", file, "--approve", digest), match_step("AddLearner-1"))
         refused = responder.runbook("rollback", "--output", "json", code=2)
         assert '"no-undo"' in refused.stdout + refused.stderr
         responder.runbook("resume", "--output", "json")
@@ -74,7 +74,7 @@ def test_a_repair_that_would_cost_the_quorum_changes_nothing(responder: LabDrive
 
 def test_a_rollback_before_the_removal_starts_the_api_server_again(responder: LabDriver) -> None:
     before = members(responder)
-    responder.kill_at(("run", plan(responder, {"replace": "m1"}), "--yes"), at("StopClients-1"))
+    responder.kill_at(("run", plan(responder, {"replace": "m1"}), "--yes"), match_step("StopClients-1"))
     responder.runbook("rollback")
     responder.assert_whole()
     assert members(responder) == before
@@ -103,12 +103,13 @@ def test_the_cluster_shrinks_to_one_member_and_grows_back(responder: LabDriver) 
     order = [line["step"] for line in responder.lines() if line.get("to") == "DONE"]
     assert order.index("SetDataAside-2") < order.index("Promote-1")
     responder.assert_whole()
-    assert not writes.missing(responder, "m1") | writes.missing(responder, "m3")
+    assert not writes.missing(responder, "m1")
+    assert not writes.missing(responder, "m3")
     finish(responder)
 
 
 def test_a_repair_that_is_given_up_leaves_no_learner_and_can_be_finished_by_another(responder: LabDriver) -> None:
-    responder.kill_at(("run", plan(responder, {"replace": "m1"}), "--yes"), at("StartLearner-1"))
+    responder.kill_at(("run", plan(responder, {"replace": "m1"}), "--yes"), match_step("StartLearner-1"))
     responder.runbook("rollback", "--give-up")
     assert set(members(responder, "m2")) == {"m2", "m3"}
     responder.runbook("finish", "--yes")
@@ -121,7 +122,7 @@ def test_a_repair_that_is_given_up_leaves_no_learner_and_can_be_finished_by_anot
 
 def test_another_machine_takes_a_repair_over(responder: LabDriver, tmp_path_factory: pytest.TempPathFactory) -> None:
     lab, other = responder.lab, LabDriver(responder.lab, tmp_path_factory.mktemp("other"))
-    responder.kill_at(("run", plan(responder, {"replace": "m3"}), "--yes"), at("StartLearner-1"))
+    responder.kill_at(("run", plan(responder, {"replace": "m3"}), "--yes"), match_step("StartLearner-1"))
     login = (f"--identity-file={lab.identity}", f"--known-hosts-file={lab.known_hosts}")
     other.runbook("adopt", f"--host={lab.nodes[1].ip}", *login)
     other.runbook("resume")
@@ -133,19 +134,20 @@ def test_another_machine_takes_a_repair_over(responder: LabDriver, tmp_path_fact
 def test_certificates_are_renewed_without_a_restart_of_etcd_and_a_rollback_brings_the_old_ones(
     responder: LabDriver,
 ) -> None:
-    def seen() -> tuple[set[str], str, str]:
+    def read_certificates_and_containers() -> tuple[set[str], str, str]:
         pods = (on(responder, "m2", f"crictl ps -q --name '^{name}$'") for name in ("etcd", "kube-apiserver"))
         return set(on(responder, "m2", END_DATES).splitlines()), *pods
 
-    files, etcd, api = seen()
+    files, etcd, api = read_certificates_and_containers()
     responder.runbook("run", plan(responder, {"renewCertificates": "m2"}), "--yes")
     responder.assert_whole()
-    new_files, new_etcd, new_api = seen()
+    new_files, new_etcd, new_api = read_certificates_and_containers()
     unchanged = {"pki/ca.crt", "pki/etcd/ca.crt", "pki/front-proxy-ca.crt", "kubelet.conf"}
     assert {line.split()[0] for line in files & new_files} == unchanged
-    assert (new_etcd == etcd, new_api == api) == (True, False)
+    assert new_etcd == etcd
+    assert new_api != api
     responder.runbook("rollback")
-    assert seen()[0] == files
+    assert read_certificates_and_containers()[0] == files
     finish(responder)
 
 
@@ -194,7 +196,7 @@ def test_a_first_node_without_data_does_not_start_empty_with_its_new_key(respond
 
 @pytest.mark.every_series
 def test_an_alarm_is_cleared_with_the_leader_defragmented_last(responder: LabDriver) -> None:
-    def statuses() -> list[dict]:
+    def list_statuses() -> list[dict]:
         return json.loads(responder.etcdctl("m1", "endpoint", "status", "--cluster", "-w", "json"))
 
     for _ in range(30):
@@ -202,9 +204,9 @@ def test_an_alarm_is_cleared_with_the_leader_defragmented_last(responder: LabDri
     do(responder, "space_alarm m1")
     responder.runbook("run", plan(responder, {"clearAlarm": "NOSPACE"}), "--yes")
     assert responder.etcdctl("m1", "alarm", "list") == ""
-    assert all(one["Status"]["dbSize"] < 2_000_000 for one in statuses())
+    assert all(one["Status"]["dbSize"] < 2_000_000 for one in list_statuses())
     (leader,) = (
-        one["Endpoint"] for one in statuses() if one["Status"]["leader"] == one["Status"]["header"]["member_id"]
+        one["Endpoint"] for one in list_statuses() if one["Status"]["leader"] == one["Status"]["header"]["member_id"]
     )
     assert leader in on(responder, "m1", "tail -qn 1 /var/lib/etcd-runbook/*/commands/Defragment-1.do.*.0.out")
     responder.assert_whole()
@@ -214,7 +216,7 @@ def test_an_alarm_is_cleared_with_the_leader_defragmented_last(responder: LabDri
 def test_a_newcomer_that_was_promoted_by_hand_is_not_stopped_by_a_rollback(responder: LabDriver) -> None:
     responder.runbook("run", plan(responder, {"remove": "m3"}), "--yes")
     responder.runbook("finish", "--yes")
-    responder.kill_at(("run", plan(responder, {"add": "m3"}), "--yes"), at("StartLearner-1", "DONE"))
+    responder.kill_at(("run", plan(responder, {"add": "m3"}), "--yes"), match_step("StartLearner-1", "DONE"))
     promote = 'etcdctl --cacert=ca.crt --cert=server.crt --key=server.key member promote "$0"'
     words = ["sh", "-c", f"cd /etc/kubernetes/pki/etcd; {promote}", f"{members(responder)['m3']['ID']:x}"]
     eventually(
@@ -231,7 +233,7 @@ def test_a_newcomer_that_was_promoted_by_hand_is_not_stopped_by_a_rollback(respo
 
 def test_a_repair_can_be_given_up_without_a_quorum(responder: LabDriver) -> None:
     file = plan(responder, {"replace": "m3"}, timeouts={"quorum": "40s"})
-    responder.kill_at(("run", file, "--yes"), at("StartLearner-1"))
+    responder.kill_at(("run", file, "--yes"), match_step("StartLearner-1"))
     responder.lab.crash("m2")
     responder.runbook("rollback", "--give-up", "--without", "m2")
     assert [on(responder, host, "ls /var/lib | grep -c runbook.lock; :") for host in ("m1", "m3")] == ["0\n", "0\n"]

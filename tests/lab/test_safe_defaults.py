@@ -170,13 +170,13 @@ def test_a_host_that_serves_an_empty_cluster_does_not_hide_the_newer_disks_of_th
     eventually("m3 has the write", lambda: responder.get("m3", ORDERS) == "paid")
     kill_etcd(responder.lab, "m2", DESTROY_DISK)
     kill_etcd(responder.lab, "m1", "rm -r /var/lib/etcd/member; systemctl start kubelet")
-    eventually("m1 serves an empty cluster", lambda: serves(responder, "m1"))
+    eventually("m1 serves an empty cluster", lambda: is_serving(responder, "m1"))
     from_disk, *_ = collect_advice_of_refusal(responder)
     type_command(responder, from_disk)
     assert responder.get("m1", ORDERS) == "paid"
 
 
-def serves(responder: LabDriver, host: str) -> bool:
+def is_serving(responder: LabDriver, host: str) -> bool:
     try:
         responder.get(host, ORDERS)
     except LabError:

@@ -32,18 +32,21 @@ def test_a_restore_and_a_repair_work_on_an_audited_host_of_cluster_api(fresh_lab
     assert "sudo records" not in done.stderr
     assert PAUSE in advice["ClusterApiRestore"]
 
-    def last_tasks():
+    def list_resume_commands():
         return [one["command"] for one in responder.status()["follow_up"] if one.get("id") == "resume-cluster-api"]
 
     responder.kill_at(("run", responder.plan, "--yes"), begins("SwapData"))
-    assert last_tasks() == []
+    assert list_resume_commands() == []
     assert RESUME in responder.runbook("resume").stdout
     done = responder.runbook("rollback", "--discard-writes")
-    assert (PAUSE in done.stderr, RESUME in done.stdout, last_tasks()) == (True, True, [RESUME])
+    assert PAUSE in done.stderr
+    assert RESUME in done.stdout
+    assert list_resume_commands() == [RESUME]
 
     plan = yaml.safe_load(responder.plan.read_text()) | {"kind": "EtcdRepair"}
     del plan["spec"]["snapshot"]
     plan["spec"]["repair"] = [{"restart": "m1"}]
     responder.plan.write_text(yaml.safe_dump(plan))
     done = responder.runbook("run", responder.plan, "--yes")
-    assert (PAUSE in done.stderr, RESUME in done.stdout) == (True, True)
+    assert PAUSE in done.stderr
+    assert RESUME in done.stdout

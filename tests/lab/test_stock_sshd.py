@@ -38,25 +38,25 @@ class Person:
         monkeypatch.setenv("SSH_ASKPASS", str(askpass))
         monkeypatch.setenv("SSH_ASKPASS_REQUIRE", "force")
 
-    def on_host(self, script: str) -> str:
+    def run_on_host(self, script: str) -> str:
         return self.lab.exec("m1", ["sh", "-ec", script], check=True).stdout
 
     def restart_sshd(self) -> None:
         """Make sshd read its configuration, and forget its penalties."""
-        self.on_host("systemctl restart ssh")
-        eventually("sshd listens", lambda: self.on_host("ss -Hltn sport = :22"))
+        self.run_on_host("systemctl restart ssh")
+        eventually("sshd listens", lambda: self.run_on_host("ss -Hltn sport = :22"))
 
     def give_password(self, user: str) -> None:
-        self.on_host(f'sed -i "s|^{user}:[^:]*|{user}:$(openssl passwd -5 {PASSWORD})|" /etc/shadow')
+        self.run_on_host(f'sed -i "s|^{user}:[^:]*|{user}:$(openssl passwd -5 {PASSWORD})|" /etc/shadow')
 
-    def asked_for(self) -> list[str]:
+    def pop_asked_users(self) -> list[str]:
         """Return the users whose passwords were asked for since the last call."""
         lines = self.questions.read_text().splitlines()
         self.questions.write_text("")
         return [line.partition("@")[0] for line in lines]
 
-    def failed_logins(self) -> int:
-        return self.on_host("cat /var/log/sshd.log").count("authenticating user")
+    def count_failed_logins(self) -> int:
+        return self.run_on_host("cat /var/log/sshd.log").count("authenticating user")
 
 
 def test_a_restore_asks_nothing_and_tries_no_other_user(
@@ -67,31 +67,31 @@ def test_a_restore_asks_nothing_and_tries_no_other_user(
     responder.write_plan()
     revision = responder.take_snapshot()
     person = Person(lab, tmp_path, monkeypatch)
-    person.on_host("cp /etc/ssh/lab_authorized_keys /etc/ssh/keys.ops")
+    person.run_on_host("cp /etc/ssh/lab_authorized_keys /etc/ssh/keys.ops")
     lab.exec("m1", ["sh", "-c", 'printf %s "$0" > /etc/ssh/sshd_config', STOCK], check=True)
     person.restart_sshd()
-    settings = person.on_host("sshd -T")
+    settings = person.run_on_host("sshd -T")
     assert "persourcepenalties crash" in settings
     assert "passwordauthentication yes" in settings
 
     responder.runbook("run", responder.plan, "--yes")
     responder.assert_restored(revision + BUMP)
     responder.runbook("finish", "--yes")
-    assert person.failed_logins() == 0
+    assert person.count_failed_logins() == 0
 
     # Only root has a key. It is not tried, and the error says how to use it.
-    person.on_host("mv /etc/ssh/keys.ops /etc/ssh/keys.root")
+    person.run_on_host("mv /etc/ssh/keys.ops /etc/ssh/keys.root")
     refusal = responder.runbook("preview", "--check", responder.plan, "--output", "json", code=3).stdout
     assert "ssh.user: root" in json.dumps(json.loads(refusal)["findings"])
-    assert "authenticating user root" not in person.on_host("cat /var/log/sshd.log")
+    assert "authenticating user root" not in person.run_on_host("cat /var/log/sshd.log")
 
     # Nobody has a key, and ops has a password.
     person.restart_sshd()
-    person.asked_for()
-    person.on_host("mv /etc/ssh/keys.root /etc/ssh/keys.nobody")
+    person.pop_asked_users()
+    person.run_on_host("mv /etc/ssh/keys.root /etc/ssh/keys.nobody")
     person.give_password("ops")
     responder.runbook("preview", "--check", responder.plan)
-    assert person.asked_for() == ["ops"]
+    assert person.pop_asked_users() == ["ops"]
 
     # Colleagues behind the same address have a key that the host does not take.
     wrong_login = f"ssh -F /dev/null -i {lab.identity} -o BatchMode=yes -o UserKnownHostsFile={lab.known_hosts}"

@@ -44,12 +44,18 @@ def test_pytest_finds_every_file_with_tests():
 @pytest.mark.parametrize(
     ("target", "ci", "outcomes"),
     [
-        ("test", "", {"fast": "PASSED", "lazy": "SKIPPED", "excused": "SKIPPED"}),
-        ("test", "true", {"fast": "PASSED", "lazy": "FAILED", "excused": "SKIPPED"}),
-        ("test-more", "", {"slow[3.5]": "PASSED", "story": "PASSED"}),
-        ("soak", "", {"slow[3.6]": "PASSED", "lab": "PASSED", "long": "PASSED"}),
-        ("real", "", {"real": "FAILED"}),
-        ("test-vm", "", {"vm": "PASSED"}),
+        pytest.param("test", "", {"fast": "PASSED", "lazy": "SKIPPED", "excused": "SKIPPED"}, id="test-may-skip"),
+        pytest.param(
+            "test", "true", {"fast": "PASSED", "lazy": "FAILED", "excused": "SKIPPED"}, id="test-may-not-skip-in-ci"
+        ),
+        pytest.param(
+            "test-more", "", {"slow[3.5]": "PASSED", "story": "PASSED"}, id="test-more-has-slow-tests-and-stories"
+        ),
+        pytest.param(
+            "soak", "", {"slow[3.6]": "PASSED", "lab": "PASSED", "long": "PASSED"}, id="soak-has-the-long-tests"
+        ),
+        pytest.param("real", "", {"real": "FAILED"}, id="real-may-not-skip"),
+        pytest.param("test-vm", "", {"vm": "PASSED"}, id="test-vm-has-the-vm-tests"),
     ],
 )
 def test_each_test_runs_once_and_a_skip_needs_a_known_reason(tmp_path, monkeypatch, target, ci, outcomes):

@@ -42,7 +42,7 @@ def test_the_image_judges_etcds_flags(responder: RealDriver) -> None:
     """The kubelet is stopped, so no log has the error. A run that halts on it goes on after a correction."""
     (node,) = responder.lab.nodes
 
-    def severities(code: int) -> set[str]:
+    def collect_severities(code: int) -> set[str]:
         done = responder.runbook("preview", "--check", responder.plan, "--output", "json", code=code)
         return {finding["severity"] for finding in json.loads(done.stdout)["findings"] if "oops" in finding["saw"]}
 
@@ -50,11 +50,11 @@ def test_the_image_judges_etcds_flags(responder: RealDriver) -> None:
     responder.init()
     sh(responder.lab, node, f"systemctl stop kubelet; sed -i 's/^    - etcd$/&\\n    - --oops=1/' {MANIFEST}")
     try:
-        assert "blocks" in severities(3)
+        assert "blocks" in collect_severities(3)
         sh(responder.lab, node, "crictl stop $(crictl ps -q --name '^etcd$')")
-        assert "blocks" in severities(3)
+        assert "blocks" in collect_severities(3)
         sh(responder.lab, node, "crictl rm $(crictl ps -a -q --name '^etcd$')")
-        assert severities(3) == {"warns"}  # only the stopped kubelet blocks
+        assert collect_severities(3) == {"warns"}  # only the stopped kubelet blocks
         plan = yaml.safe_load(responder.plan.read_text())
         plan["spec"].setdefault("restore", {})["startKubelet"] = True
         plan["spec"]["timeouts"] = {"quorum": "40s"}

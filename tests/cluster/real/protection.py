@@ -32,22 +32,27 @@ class Payroll:
 
     def start(self) -> None:
         cron_job = {"schedule": "* * * * *", "concurrencyPolicy": "Forbid", "successfulJobsHistoryLimit": 20}
-        cron_job["jobTemplate"] = {"spec": self._job_spec("report")}
+        cron_job["jobTemplate"] = {"spec": self._build_job_spec("report")}
         self.api.apply(
-            self._volume(),
+            self._build_volume(),
             *within(
                 self.name,
-                {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "pay"}, "spec": self._job_spec("pay")},
+                {
+                    "apiVersion": "batch/v1",
+                    "kind": "Job",
+                    "metadata": {"name": "pay"},
+                    "spec": self._build_job_spec("pay"),
+                },
                 {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "report"}, "spec": cron_job},
-                self._claim(),
-                self._database(),
+                self._build_claim(),
+                self._build_database(),
             ),
         )
         eventually("the database runs", lambda: "" if is_ready(self.get("pod/database")) else "it does not")
         eventually("both Jobs run", lambda: "" if self.read_lines("pay") and self.read_lines("report") else "no", 180)
         eventually("all pods are Ready", lambda: "" if all(map(is_ready, self.get("pods")["items"])) else "no")
 
-    def _job_spec(self, file: str) -> Json:
+    def _build_job_spec(self, file: str) -> Json:
         mounts = {inside: path for inside, path in HOST_PROGRAMS.items() if Path(path).exists()}
         mounts["/out"] = self.directory
         spec = {**pod_spec(self.node), "restartPolicy": "Never"}
@@ -63,18 +68,18 @@ class Payroll:
         }
         return {"template": {"spec": spec}}
 
-    def _volume(self) -> Json:
+    def _build_volume(self) -> Json:
         """Kubernetes itself deletes a hostPath volume below /tmp."""
         spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": self.name, "capacity": {"storage": "1Mi"}}
         spec |= {"persistentVolumeReclaimPolicy": "Delete", "hostPath": {"path": f"/tmp/{self.name}"}}
         return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": self.name}, "spec": spec}
 
-    def _claim(self) -> Json:
+    def _build_claim(self) -> Json:
         spec = {"accessModes": ["ReadWriteOnce"], "storageClassName": self.name, "volumeName": self.name}
         spec["resources"] = {"requests": {"storage": "1Mi"}}
         return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"}, "spec": spec}
 
-    def _database(self) -> Json:
+    def _build_database(self) -> Json:
         """A pod that uses the claim, and so delays the claim's deletion."""
         database = pod("database", self.node)
         database["spec"]["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]

@@ -86,12 +86,12 @@ def test_revert(responder: RealDriver) -> None:
     assert writer.lost() == set()
     responder.runbook("finish", "--yes")
 
-    refuse_immutable_object(responder, team)
+    assert_immutable_object_is_refused(responder, team)
     team.remove()
     api.kubectl("delete", f"pv/{ledger.name}", f"crd/{ledger.books}")
 
 
-def refuse_immutable_object(responder: RealDriver, team: SyncedTeam) -> None:
+def assert_immutable_object_is_refused(responder: RealDriver, team: SyncedTeam) -> None:
     team.create_immutable("old")
     content, before = team.get(f"configmap/{EDITED}")["data"], responder.revision_shown()
     team.create_immutable("new")

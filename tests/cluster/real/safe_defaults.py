@@ -27,9 +27,9 @@ def test_safe_defaults(responder: RealDriver) -> None:
     responder.saved()
     write_team_plan(responder)
     assert_installation_is_not_use(responder)
-    refuse_another_cluster(responder)
-    keep_the_newer_disk(responder)
-    restore_after_a_total_loss(responder)
+    assert_another_cluster_is_refused(responder)
+    assert_newer_disk_is_kept(responder)
+    assert_revision_rises_after_a_total_loss(responder)
 
 
 def assert_installation_is_not_use(responder: RealDriver) -> None:
@@ -41,7 +41,7 @@ def assert_installation_is_not_use(responder: RealDriver) -> None:
     assert usage.find_objects_of_users(installed) == []
 
 
-def refuse_another_cluster(responder: RealDriver) -> None:
+def assert_another_cluster_is_refused(responder: RealDriver) -> None:
     foreign = responder.home / "staging.db"
     foreign.touch(mode=0o600)
     foreign.write_bytes(cluster_data.snapshot_of(cluster_data.real_cluster_keys()))
@@ -50,7 +50,7 @@ def refuse_another_cluster(responder: RealDriver) -> None:
     assert responder.api.get("/api/v1/namespaces/default/secrets/known")
 
 
-def keep_the_newer_disk(responder: RealDriver) -> None:
+def assert_newer_disk_is_kept(responder: RealDriver) -> None:
     *others, survivor = responder.lab.nodes
     with Writer(responder.lab, survivor) as writer:
         writer.wait_for(10)
@@ -65,7 +65,7 @@ def keep_the_newer_disk(responder: RealDriver) -> None:
     responder.runbook("finish", "--yes")
 
 
-def restore_after_a_total_loss(responder: RealDriver) -> None:
+def assert_revision_rises_after_a_total_loss(responder: RealDriver) -> None:
     """The backup is from before the last restore, and no journal shows that restore's bump."""
     responder.forget_runs()
     responder.seen = responder.revision_shown()

@@ -74,7 +74,7 @@ def s3(responder: RealDriver, monkeypatch: pytest.MonkeyPatch) -> Iterator[LabS3
 def space(responder: RealDriver, s3: LabS3) -> Iterator[str]:
     """A namespace whose Secret `store` has the store's credentials. Its pods' logs are printed at the end."""
     name = unique("runbook")
-    responder.api.apply(namespace(name), entries(name, "store", s3.variables))
+    responder.api.apply(namespace(name), build_secret(name, "store", s3.variables))
     yield name
     print(responder.api.kubectl("-n", name, "get", "cronjobs,jobs,pods,events"))
     for pod in responder.api.kubectl("-n", name, "get", "pods", "-o", "name").split():
@@ -85,11 +85,11 @@ def space(responder: RealDriver, s3: LabS3) -> Iterator[str]:
     responder.api.kubectl("delete", "namespace", name, "--wait=false")
 
 
-def entries(space: str, name: str, data: dict[str, str]) -> Json:
+def build_secret(space: str, name: str, data: dict[str, str]) -> Json:
     return {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "namespace": space}, "stringData": data}
 
 
-def document(file: Path, kind: str, spec: Json) -> Path:
+def write_document(file: Path, kind: str, spec: Json) -> Path:
     file.write_text(
         yaml.safe_dump({"apiVersion": "runbook/v1", "kind": kind, "metadata": {"name": "test"}, "spec": spec})
     )
@@ -108,7 +108,7 @@ def load_image(responder: RealDriver, *hosts: Host) -> None:
         list(pool.map(load, hosts))
 
 
-def soon() -> str:
+def build_imminent_schedule() -> str:
     """An hourly schedule whose next time is at least 30 seconds away."""
     return f"{(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=90)).minute} * * * *"
 
@@ -117,10 +117,10 @@ def apply_rendered(responder: RealDriver, *command: str | Path) -> None:
     responder.api.kubectl("apply", "--warnings-as-errors", "-f", "-", input=responder.runbook(*command).stdout)
 
 
-def ended_job(api: Api, space: str, cronjob: str, within: float) -> tuple[str, Json]:
+def wait_for_job(api: Api, space: str, cronjob: str, within: float) -> tuple[str, Json]:
     """Wait for the end of the Job that the CronJob starts. Returns Complete or Failed, and its status."""
 
-    def ends() -> list[tuple[str, Json]]:
+    def list_ends() -> list[tuple[str, Json]]:
         return [
             (condition["type"], job["status"])
             for job in api.items(f"/apis/batch/v1/namespaces/{space}/jobs")
@@ -128,11 +128,13 @@ def ended_job(api: Api, space: str, cronjob: str, within: float) -> tuple[str, J
             if job["metadata"]["ownerReferences"][0]["name"] == cronjob and condition["type"] in ("Complete", "Failed")
         ]
 
-    eventually(f"the Job of {cronjob} ends", lambda: "" if ends() else "not yet", within, every=3)
-    return ends()[0]
+    eventually(f"the Job of {cronjob} ends", lambda: "" if list_ends() else "not yet", within, every=3)
+    return list_ends()[0]
 
 
-def report(responder: RealDriver, s3: LabS3, prefix: str, signed: Signed) -> dict[str, tuple[str, list[str]]]:
+def read_fleet_report(
+    responder: RealDriver, s3: LabS3, prefix: str, signed: Signed
+) -> dict[str, tuple[str, list[str]]]:
     """By cluster, the state that the evidence in the store proves, and what failed."""
     store = s3.store(prefix)
     options = ("--endpoint", store["endpoint"], "--region", store["region"], "--allowed-signers", signed.allowed)
@@ -155,29 +157,30 @@ def test_cronjob(responder: RealDriver, s3: LabS3, space: str) -> None:
     pod = {"namespace": space, "image": shipped.IMAGE, "secret": "store"}
     with Writer(responder.lab) as earlier:
         earlier.wait_for(20)
-    schedule = {**pod, "cron": soon(), "etcdImage": etcd_image(responder.lab.spec["etcd"])[0]}
+    schedule = {**pod, "cron": build_imminent_schedule(), "etcdImage": etcd_image(responder.lab.spec["etcd"])[0]}
     responder.write_backup(store=s3.store("test"), schedule=schedule)
     apply_rendered(responder, "snapshot", "schedule", responder.backup, "--only", "cronjob")
-    assert ended_job(responder.api, space, "etcd-backup-test", 300)[0] == "Complete"
+    assert wait_for_job(responder.api, space, "etcd-backup-test", 300)[0] == "Complete"
     (stored,) = responder.listed()["snapshots"]
-    assert (stored["verified"] != "", stored["member"] in [host.name for host in responder.lab.nodes]) == (True, True)
+    assert stored["verified"] != ""
+    assert stored["member"] in [host.name for host in responder.lab.nodes]
 
     signed = Signed(responder.home / "keys")
     keys = {"age": responder.identity.read_text(), "sign": (signed.folder / "key").read_text()}
-    responder.api.apply(entries(space, "keys", keys))
+    responder.api.apply(build_secret(space, "keys", keys))
     drill = {"store": s3.store("test"), "snapshot": {"identityFile": f"{KEYS}/age"}, "level": "data"}
     drill |= {"evidence": {"sign": f"{KEYS}/sign"}}
-    drill |= {"schedule": {**pod, "keys": "keys", "cron": soon(), "deadline": "30m"}}
-    apply_rendered(
-        responder, "drill", "schedule", document(responder.home / "drill.yaml", "EtcdDrill", drill), "--only", "cronjob"
-    )
+    drill |= {"schedule": {**pod, "keys": "keys", "cron": build_imminent_schedule(), "deadline": "30m"}}
+    plan = write_document(responder.home / "drill.yaml", "EtcdDrill", drill)
+    apply_rendered(responder, "drill", "schedule", plan, "--only", "cronjob")
     with Writer(responder.lab) as later:
         later.wait_for(20)
-    assert ended_job(responder.api, space, "etcd-drill-test", 300)[0] == "Complete"
-    assert report(responder, s3, "test", signed) == {"test": ("proven", [])}
+    assert wait_for_job(responder.api, space, "etcd-drill-test", 300)[0] == "Complete"
+    assert read_fleet_report(responder, s3, "test", signed) == {"test": ("proven", [])}
 
     restore_from(responder, s3, "latest=verified")
-    assert (earlier.lost(), later.lost()) == (set(), set(later.acknowledged))
+    assert earlier.lost() == set()
+    assert later.lost() == set(later.acknowledged)
     responder.judge("run")
     responder.runbook("finish", "--yes")
 
@@ -206,11 +209,16 @@ def test_fleet(responder: RealDriver, s3: LabS3, space: str) -> None:
         )
         if index == DAMAGED:
             damage(responder, s3, f"{name}/{json.loads(pushed.stdout)['name']}")
-    api.apply(
-        entries(space, "keys", {"age": responder.identity.read_text(), "sign": (signed.folder / "key").read_text()})
-    )
+    keys = {"age": responder.identity.read_text(), "sign": (signed.folder / "key").read_text()}
+    api.apply(build_secret(space, "keys", keys))
     public = (signed.folder / "key.pub").read_text().strip()
-    schedule = {"namespace": space, "image": shipped.IMAGE, "secret": "store", "keys": "keys", "cron": soon()}
+    schedule = {
+        "namespace": space,
+        "image": shipped.IMAGE,
+        "secret": "store",
+        "keys": "keys",
+        "cron": build_imminent_schedule(),
+    }
     fleet = {
         "clusters": [{"name": name, "store": s3.store(name)} for name in names],
         "store": {key: value for key, value in s3.store("").items() if key != "url"},
@@ -219,35 +227,43 @@ def test_fleet(responder: RealDriver, s3: LabS3, space: str) -> None:
         "schedule": {**schedule, "deadline": "30m", "cpu": "100m", "memory": "512Mi", "disk": "256Mi"},
     }
 
-    def first() -> list[Json]:
+    def list_pods_of_first_index() -> list[Json]:
         return api.items(f"{pods}?labelSelector=batch.kubernetes.io/job-completion-index%3D0")
 
-    def drilling() -> str:
+    def check_two_drills_run() -> str:
         return (
             "" if responder.lab.exec(responder.lab.hosts[-1].name, ["sh", "-c", WORKERS]).stdout == "2\n" else "not yet"
         )
 
     s3.freeze()  # so that the first pods are still at work
     try:
-        apply_rendered(responder, "fleet", "schedule", document(responder.home / "fleet.yaml", "Fleet", fleet))
-        eventually("the first two drills wait for the store", drilling, 180)
-        evicted = first()[0]["metadata"]["name"]
+        apply_rendered(responder, "fleet", "schedule", write_document(responder.home / "fleet.yaml", "Fleet", fleet))
+        eventually("the first two drills wait for the store", check_two_drills_run, 180)
+        evicted = list_pods_of_first_index()[0]["metadata"]["name"]
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": evicted}}
         api.kubectl("create", "--raw", f"{pods}/{evicted}/eviction", "-f", "-", input=json.dumps(eviction))
-        eventually("it is gone", lambda: evicted if evicted in [pod["metadata"]["name"] for pod in first()] else "")
+        eventually(
+            "it is gone",
+            lambda: evicted if evicted in [pod["metadata"]["name"] for pod in list_pods_of_first_index()] else "",
+        )
     finally:
         s3.freeze(False)
-    end, status = ended_job(api, space, "drill-test", 900)
-    assert (end, status["failedIndexes"], status["succeeded"]) == ("Failed", f"{DAMAGED},{UNSIGNED}", CLUSTERS - 2)
+    end, status = wait_for_job(api, space, "drill-test", 900)
+    assert end == "Failed"
+    assert status["failedIndexes"] == f"{DAMAGED},{UNSIGNED}"
+    assert status["succeeded"] == CLUSTERS - 2
     codes = collections.defaultdict(list)
     for pod in api.items(pods):
         index = int(pod["metadata"]["annotations"]["batch.kubernetes.io/job-completion-index"])
         codes[index].append(pod["status"]["containerStatuses"][0]["state"]["terminated"]["exitCode"])
-    assert (codes[0], codes[DAMAGED], codes[UNSIGNED]) == ([0], [3], [3])
-    assert first()[0]["metadata"]["annotations"]["batch.kubernetes.io/job-index-failure-count"] == "1"
+    assert codes[0] == [0]
+    assert codes[DAMAGED] == [3]
+    assert codes[UNSIGNED] == [3]
+    retried = list_pods_of_first_index()[0]
+    assert retried["metadata"]["annotations"]["batch.kubernetes.io/job-index-failure-count"] == "1"
     wanted: dict[str, tuple[str, list[str]]] = dict.fromkeys(names, ("proven", []))
     wanted |= {names[DAMAGED]: ("failed", ["snapshot-altered"]), names[UNSIGNED]: ("failed", ["snapshot-not-signed"])}
-    assert report(responder, s3, "evidence", signed) == wanted
+    assert read_fleet_report(responder, s3, "evidence", signed) == wanted
     NOTES.append(f"indexes {status['completedIndexes']} are complete, and {status['failedIndexes']} have failed")
 
 
@@ -281,7 +297,7 @@ class Machine:
             self.units.append(Path(self.put(place, text.encode(), "644", "root")).name)
         self.run("systemctl", "daemon-reload")
 
-    def type(self, line: str, variables: dict[str, str]) -> str:
+    def type_and_require_success(self, line: str, variables: dict[str, str]) -> str:
         """Type a line as an ordinary user who may use sudo. It must succeed."""
         login = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "env", f"HOME={HOME}")
         shell = (f"USER={USER}", *map("=".join, variables.items()), "sh", "-c", f"umask 022; cd; {line}")
@@ -290,27 +306,31 @@ class Machine:
         assert done.returncode == 0
         return done.stdout
 
-    def shown(self, unit: str, fact: str) -> str:
+    def read_property(self, unit: str, fact: str) -> str:
         return self.run("systemctl", "show", "--value", "-p", fact, unit).strip()
 
-    def fire(self, name: str) -> None:
+    def assert_timer_succeeds(self, name: str) -> None:
         """Enable a timer that has missed a run, and wait until the service that it starts has ended well."""
         stamp = self.put(f"/var/lib/systemd/timers/stamp-{name}.timer", b"", "644", "root")
         self.run("touch", "-d", "2 days ago", stamp)
         self.run("systemctl", "enable", "--now", f"{name}.timer")
         service = f"{name}.service"
-        eventually(f"{service} ends", lambda: "" if self.shown(service, "ExecMainCode") != "0" else "not yet", 240)
-        assert self.shown(service, "Result") == "success"
+        eventually(
+            f"{service} ends", lambda: "" if self.read_property(service, "ExecMainCode") != "0" else "not yet", 240
+        )
+        assert self.read_property(service, "Result") == "success"
         self.run("systemctl", "disable", "--now", f"{name}.timer")
 
-    def metric(self, name: str, folder: str = METRICS) -> float:
+    def read_metric(self, name: str, folder: str = METRICS) -> float:
         """As a user like node_exporter reads it; 0 if there is none."""
         read = ["runuser", "-u", "nobody", "--", "sh", "-c", f"cat {folder}/*.prom"]
         found = re.search(rf"^runbook_{name}\{{.*\}} (\S+)$", self.lab.exec(self.name, read).stdout, re.MULTILINE)
         return float(found[1]) if found else 0
 
     def wait_until_shipped(self, revision: int, folder: str = METRICS) -> None:
-        eventually("it ships", lambda: "" if self.metric("follow_revision", folder) >= revision else "not yet", 180)
+        eventually(
+            "it ships", lambda: "" if self.read_metric("follow_revision", folder) >= revision else "not yet", 180
+        )
 
 
 @pytest.fixture
@@ -334,7 +354,7 @@ def machine(responder: RealDriver, s3: LabS3) -> Iterator[Machine]:
 
 def test_timers(responder: RealDriver, s3: LabS3, machine: Machine) -> None:
     rendered_units(responder, s3, machine)
-    printed_commands(responder, s3, machine)
+    assert_printed_commands_work(responder, s3, machine)
 
 
 def rendered_units(responder: RealDriver, s3: LabS3, machine: Machine) -> None:
@@ -351,17 +371,17 @@ def rendered_units(responder: RealDriver, s3: LabS3, machine: Machine) -> None:
     machine.install(
         "snapshot", "schedule", machine.put("/etc/runbook/backup.yaml", responder.backup.read_bytes(), "644")
     )
-    machine.fire("runbook-snapshot-test")
-    assert machine.metric("snapshot_last_run_success") == 1
+    machine.assert_timer_succeeds("runbook-snapshot-test")
+    assert machine.read_metric("snapshot_last_run_success") == 1
 
     required = {"require": "signed", "signedBy": [(signed.folder / "key.pub").read_text().strip()]}
     snapshot = {"identityFile": machine.put(f"{KEYS}/age", responder.identity.read_bytes(), "600"), **required}
     drill = {**both, "snapshot": snapshot, "level": "data", "tools": {"etcd": tools}, "evidence": {"sign": sign}}
-    plan = document(responder.home / "drill.yaml", "EtcdDrill", drill)
+    plan = write_document(responder.home / "drill.yaml", "EtcdDrill", drill)
     machine.install("drill", "schedule", machine.put("/etc/runbook/drill.yaml", plan.read_bytes(), "644"))
-    machine.fire("etcd-drill-test")
-    assert machine.metric("drill_last_run_success") == 1
-    assert report(responder, s3, "test", signed) == {"test": ("proven", [])}
+    machine.assert_timer_succeeds("etcd-drill-test")
+    assert machine.read_metric("drill_last_run_success") == 1
+    assert read_fleet_report(responder, s3, "test", signed) == {"test": ("proven", [])}
 
     follower = "runbook-follow-test.service"
     machine.run("systemctl", "enable", "--now", follower)
@@ -370,18 +390,19 @@ def rendered_units(responder: RealDriver, s3: LabS3, machine: Machine) -> None:
     with Writer(lab) as writer:
         writer.wait_for(40)
     machine.wait_until_shipped(responder.revision_shown())
-    assert machine.shown(follower, "NRestarts") == "1"
+    assert machine.read_property(follower, "NRestarts") == "1"
     machine.run("systemctl", "stop", follower)
-    assert machine.shown(follower, "Result") == "success"
+    assert machine.read_property(follower, "Result") == "success"
     with Writer(lab) as later:
         later.wait_for(10)
     restore_from(responder, s3, "latest", **required)
-    assert (writer.lost(), later.lost()) == (set(), set(later.acknowledged))
+    assert writer.lost() == set()
+    assert later.lost() == set(later.acknowledged)
     responder.judge("run")
     responder.runbook("finish", "--yes")
 
 
-def printed_commands(responder: RealDriver, s3: LabS3, machine: Machine) -> None:
+def assert_printed_commands_work(responder: RealDriver, s3: LabS3, machine: Machine) -> None:
     """A user runs the script of `schedule -o` thrice, with RHEL's secure_path. Only the units write to the store."""
     lab, store, metrics = responder.lab, s3.store("printed"), f"{HOME}/metrics"
     machine.put(RHEL, b'Defaults secure_path="/sbin:/bin:/usr/sbin:/usr/bin"\n', "440", "root")
@@ -390,26 +411,30 @@ def printed_commands(responder: RealDriver, s3: LabS3, machine: Machine) -> None
     init += [f"--host=root@{host.ip}" for host in lab.nodes]
     for option, file in (("--identity-file", lab.identity), ("--known-hosts-file", lab.known_hosts)):
         init += [option, machine.put(f"{HOME}/{file.name}", file.read_bytes(), "600", USER)]
-    machine.type(shlex.join(init), s3.variables)
-    screen = machine.type("runbook snapshot schedule backup.yaml --systemd -o units", s3.variables)
+    machine.type_and_require_success(shlex.join(init), s3.variables)
+    screen = machine.type_and_require_success("runbook snapshot schedule backup.yaml --systemd -o units", s3.variables)
     lines = screen.partition("Type next:\n")[2].splitlines()
     lasting = ("runbook-snapshot-printed.timer", "etcd-drill-printed.timer", "runbook-follow-printed.service")
 
-    def install(variables: dict[str, str]) -> str:
+    def install_and_assert_running(variables: dict[str, str]) -> str:
         """Return the owner, mode and checksum of each file that the script has installed."""
         machine.run("sh", "-c", f"rm -f {metrics}/*.prom")
         for line in lines:
-            machine.type(line, variables)
-        states = {(machine.shown(unit, "UnitFileState"), machine.shown(unit, "ActiveState")) for unit in lasting}
+            machine.type_and_require_success(line, variables)
+        states = {
+            (machine.read_property(unit, "UnitFileState"), machine.read_property(unit, "ActiveState"))
+            for unit in lasting
+        }
         assert states == {("enabled", "active")}
-        assert [machine.metric(f"{job}_last_run_success", metrics) for job in ("snapshot", "drill")] == [1, 1]
+        assert machine.read_metric("snapshot_last_run_success", metrics) == 1
+        assert machine.read_metric("drill_last_run_success", metrics) == 1
         return machine.run("sh", "-ec", f"stat -c '%U %a %n' {INSTALLED}; sha256sum {INSTALLED}")
 
     try:
-        installed = install(s3.variables)
+        installed = install_and_assert_running(s3.variables)
         assert "root 600 /etc/runbook/printed.env" in installed
-        assert install({}) == installed, "a shell without credentials keeps the stored ones"
-        assert install(s3.variables) == installed
+        assert install_and_assert_running({}) == installed, "a shell without credentials keeps the stored ones"
+        assert install_and_assert_running(s3.variables) == installed
     finally:
         machine.units += [name for name in machine.run("ls", "/etc/systemd/system").split() if "-printed." in name]
 
@@ -421,6 +446,7 @@ def printed_commands(responder: RealDriver, s3: LabS3, machine: Machine) -> None
         later.wait_for(10)
     responder.identity.write_text(machine.run("cat", f"{HOME}/backup.key"))
     restore_from(responder, s3, "latest", "printed")
-    assert (writer.lost(), later.lost()) == (set(), set(later.acknowledged))
+    assert writer.lost() == set()
+    assert later.lost() == set(later.acknowledged)
     responder.judge("run")
     responder.runbook("finish", "--yes")

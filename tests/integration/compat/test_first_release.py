@@ -12,7 +12,7 @@ from tests.integration.compat.releases import FIRST
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(1200)]
 
 
-def last_event(responder, *words, code):
+def run_for_last_event(responder, *words, code):
     done = responder.runbook(*words, "--output", "json", code=code)
     return json.loads(done.stdout.splitlines()[-1])
 
@@ -22,11 +22,12 @@ def test_a_killed_run_is_continued_by_the_printed_commands_and_finished_today(re
     responder.killed(FIRST, ("run", responder.plan, "--yes"), {"event": "end", "step": "SwapData"})
     keys = ("--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
     elsewhere = responder.another_machine()
-    assert last_event(elsewhere, "adopt", "--host", lab.nodes[0].ip, *keys, code=2)["reference"] == "other-version"
+    refusal = run_for_last_event(elsewhere, "adopt", "--host", lab.nodes[0].ip, *keys, code=2)
+    assert refusal["reference"] == "other-version"
     assert list((elsewhere.home / "state/runs").iterdir()) == []
-    assert last_event(responder, "finish", "--yes", code=2)["reference"] == "run-not-finished"
+    assert run_for_last_event(responder, "finish", "--yes", code=2)["reference"] == "run-not-finished"
 
-    refusal = last_event(responder, "resume", code=2)
+    refusal = run_for_last_event(responder, "resume", code=2)
     assert refusal["reference"] == "other-version"
     clone = FIRST.check_out(tmp_path / "clone")
     home = f"HOME={shlex.quote(str(tmp_path))}; "  # for the shell's ~ only: pip keeps its configuration

@@ -23,7 +23,7 @@ def one_node():
     lab.down()
 
 
-def incident(at, release):
+def play_incident_and_require_success(at, release):
     """Go through an incident with a release, or with today's program. Return exit code and output of each call."""
     found = {}
 
@@ -92,12 +92,12 @@ def incident(at, release):
 
 @pytest.fixture(scope="module")
 def today(one_node, tmp_path_factory):
-    return incident(ReleaseDriver(one_node, tmp_path_factory.mktemp("today")), None)
+    return play_incident_and_require_success(ReleaseDriver(one_node, tmp_path_factory.mktemp("today")), None)
 
 
 @pytest.mark.parametrize("release", [LAST], ids=str)
 def test_exit_codes_and_json_keys_hold(release, one_node, today, tmp_path):
-    released, broken = incident(ReleaseDriver(one_node, tmp_path), release), []
+    released, broken = play_incident_and_require_success(ReleaseDriver(one_node, tmp_path), release), []
     (tmp_path / "outputs.json").write_text(json.dumps({"released": released, "today": today}))
     for name, (code, out) in released.items():
         broken += [f"{name}: the exit code was {code}, and is {today[name][0]}"] * (code != today[name][0])

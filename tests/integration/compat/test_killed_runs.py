@@ -34,11 +34,11 @@ def _nothing_is_left(responder):
     assert responder.tree() == before
 
 
-def killed_run(release, responder, phase):
+def kill_run(release, responder, phase):
     responder.killed(release, ("run", responder.plan, "--yes"), PHASES[phase])
 
 
-def adopted(responder):
+def adopt_on_another_machine(responder):
     second = responder.lose_laptop()
     second.adopt()
     return second
@@ -53,7 +53,7 @@ def discard_what_finish_keeps(release, responder):
 
 @pytest.mark.parametrize("phase", PHASES)
 def test_a_killed_run_is_resumed(release, responder, phase):
-    killed_run(release, responder, phase)
+    kill_run(release, responder, phase)
     responder.runbook("resume", "--output", "json")
     responder.restored()
     discard_what_finish_keeps(release, responder)
@@ -61,15 +61,15 @@ def test_a_killed_run_is_resumed(release, responder, phase):
 
 @pytest.mark.parametrize("phase", PHASES)
 def test_a_killed_run_is_rolled_back(release, responder, phase):
-    killed_run(release, responder, phase)
+    kill_run(release, responder, phase)
     responder.runbook("rollback", "--discard-writes", "--output", "json")
     responder.rolled_back()
 
 
 @pytest.mark.parametrize("phase", [phase for phase in PHASES if phase != "checking"])  # no host knows of it by then
 def test_a_killed_run_is_adopted_and_resumed(release, responder, phase):
-    killed_run(release, responder, phase)
-    second = adopted(responder)
+    kill_run(release, responder, phase)
+    second = adopt_on_another_machine(responder)
     second.runbook("resume")
     second.restored()
     discard_what_finish_keeps(release, second)
@@ -79,9 +79,9 @@ def test_a_killed_run_is_adopted_and_resumed(release, responder, phase):
 @pytest.mark.parametrize("phase", ROLLBACKS)
 def test_a_killed_rollback_is_completed(release, responder, phase, laptop):
     forward, back = ROLLBACKS[phase]
-    killed_run(release, responder, forward)
+    kill_run(release, responder, forward)
     responder.killed(release, ("rollback", "--discard-writes"), back)
-    responder = responder if laptop == "kept" else adopted(responder)
+    responder = responder if laptop == "kept" else adopt_on_another_machine(responder)
     responder.runbook("rollback", "--discard-writes")
     responder.rolled_back()
 

@@ -17,7 +17,7 @@ OVER_OTHER_DATA = ("--yes",)
 """A new lab does not have the data directory whose loss the recorded run has accepted, so it needs consent."""
 
 
-def killed_now(up, home):
+def kill_run_now(up, home):
     """The release is installed from git, and killed in the swap on three nodes."""
     LAST.python()
     at = ReleaseDriver(up(nodes=3), home)
@@ -25,7 +25,7 @@ def killed_now(up, home):
     return at
 
 
-def killed_when_recorded(up, home):
+def install_recorded_run(up, home):
     """The recorded files of its run are put on this machine and on one node. It was killed while preparing."""
     at, laptop = ReleaseDriver(up(nodes=1), home), Laptop(home)
     store, key = laptop.store(LAST)
@@ -40,7 +40,7 @@ def killed_when_recorded(up, home):
     return at
 
 
-def resumed(at, *options):
+def assert_run_is_resumed(at, *options):
     output = at.runbook("resume", "--plan", at.plan, "--output", "json", *options).stdout
     events = map(json.loads, output.splitlines())
     (told,) = (event for event in events if event["event"] == "build")
@@ -56,14 +56,14 @@ def resumed(at, *options):
 def test_a_killed_run_of_the_last_release_is_resumed(fresh_lab, tmp_path, record_property):
     """A checkout without history cannot install the release, so it takes the run that the release has recorded."""
     try:
-        at, options = killed_now(fresh_lab, tmp_path), ()
+        at, options = kill_run_now(fresh_lab, tmp_path), ()
         record_property("run", "killed now")
     except NoHistory:
-        at, options = killed_when_recorded(fresh_lab, tmp_path), OVER_OTHER_DATA
+        at, options = install_recorded_run(fresh_lab, tmp_path), OVER_OTHER_DATA
         record_property("run", "recorded")
-    resumed(at, *options)
+    assert_run_is_resumed(at, *options)
 
 
 @pytest.mark.long
 def test_the_recorded_run_is_resumed(fresh_lab, tmp_path):
-    resumed(killed_when_recorded(fresh_lab, tmp_path), *OVER_OTHER_DATA)
+    assert_run_is_resumed(install_recorded_run(fresh_lab, tmp_path), *OVER_OTHER_DATA)

@@ -25,65 +25,73 @@ from tests.support.golden_errors import raises_golden
 
 pytestmark = [pytest.mark.stores, pytest.mark.gate("samples", most=12)]
 NAME = "prod-eu1-20260409t140000z-3f2a.db.zst.age"
-SIZES = [0, 1, 5_000_000, 8 << 20, (8 << 20) + 1, 30_000_000]
+SIZES = [
+    pytest.param(0, id="empty"),
+    pytest.param(1, id="one-byte"),
+    pytest.param(5_000_000, id="less-than-a-part"),
+    pytest.param(8 << 20, id="exactly-a-part"),
+    pytest.param((8 << 20) + 1, id="a-part-and-a-byte"),
+    pytest.param(30_000_000, id="many-parts"),
+]
 """About the size of a part, on both sides of it."""
 
 
-def pieces(data: bytes, size: int = 700_001) -> Iterator[bytes]:
+def split_into_pieces(data: bytes, size: int = 700_001) -> Iterator[bytes]:
     for at in range(0, len(data), size):
         yield data[at : at + size]
 
 
-def names(store: Store) -> list[str]:
+def list_names(store: Store) -> list[str]:
     return [entry.name for entry in store.entries()]
 
 
 @pytest.mark.parametrize("size", SIZES)
 def test_what_is_written_is_read(site: Site, size: int) -> None:
     store, data = site.open(), os.urandom(size)
-    store.write(NAME, pieces(data))
+    store.write(NAME, split_into_pieces(data))
     assert b"".join(store.read(NAME)) == data
     [entry] = store.entries()
-    assert (entry.name, entry.size) == (NAME, size)
+    assert entry.name == NAME
+    assert entry.size == size
     assert abs(entry.modified_at - datetime.now(UTC)) < timedelta(minutes=2)
     assert site.left() == []
 
 
-@pytest.mark.parametrize("size", [100, 20_000_000])
+@pytest.mark.parametrize("size", [pytest.param(100, id="one-part"), pytest.param(20_000_000, id="many-parts")])
 def test_an_existing_file_is_overwritten_only_on_request(site: Site, size: int) -> None:
     store = site.open()
     store.write(NAME, [b"old"])
     with pytest.raises(AlreadyThere, match=NAME):
-        store.write(NAME, pieces(os.urandom(size)))
+        store.write(NAME, split_into_pieces(os.urandom(size)))
     assert b"".join(store.read(NAME)) == b"old"
     new = os.urandom(size)
-    store.write(NAME, pieces(new), overwrite=True)
+    store.write(NAME, split_into_pieces(new), overwrite=True)
     assert b"".join(store.read(NAME)) == new
     assert site.left() == []
 
 
-@pytest.mark.parametrize("size", [100, 40_000_000])
+@pytest.mark.parametrize("size", [pytest.param(100, id="one-part"), pytest.param(40_000_000, id="many-parts")])
 def test_a_source_that_breaks_leaves_nothing_and_tells_its_own_reason(site: Site, size: int) -> None:
-    def broken() -> Iterator[bytes]:
-        yield from pieces(os.urandom(size))
+    def read_until_the_link_breaks() -> Iterator[bytes]:
+        yield from split_into_pieces(os.urandom(size))
         raise ConnectionError("the link to the host is lost")
 
     store = site.open()
     with pytest.raises(ConnectionError, match="the link to the host is lost"):
-        store.write(NAME, broken())
-    assert names(store) == []
+        store.write(NAME, read_until_the_link_breaks())
+    assert list_names(store) == []
     assert site.left() == []
 
 
 def test_a_source_that_breaks_leaves_what_was_there(site: Site) -> None:
-    def broken() -> Iterator[bytes]:
+    def read_until_the_link_breaks() -> Iterator[bytes]:
         yield os.urandom(20_000_000)
         raise ConnectionError("the link to the host is lost")
 
     store = site.open()
     store.write(NAME, [b"old"])
     with pytest.raises(ConnectionError):
-        store.write(NAME, broken(), overwrite=True)
+        store.write(NAME, read_until_the_link_breaks(), overwrite=True)
     assert b"".join(store.read(NAME)) == b"old"
 
 
@@ -99,7 +107,7 @@ def test_a_removed_file_is_no_longer_listed(site: Site) -> None:
     store = site.open()
     store.write(NAME, [b"x"])
     store.remove(NAME)
-    assert names(store) == []
+    assert list_names(store) == []
 
 
 def test_others_files_are_listed_and_what_lies_deeper_is_not(site: Site) -> None:
@@ -107,7 +115,7 @@ def test_others_files_are_listed_and_what_lies_deeper_is_not(site: Site) -> None
     site.foreign("other/deeper.db", b"another cluster's")
     store = site.open()
     store.write(NAME, [b"x"])
-    assert names(store) == sorted([NAME, "notes.txt"])
+    assert list_names(store) == sorted([NAME, "notes.txt"])
     assert b"".join(store.read("notes.txt")) == b"by hand"
     with raises_golden(ValueError):
         list(store.read("../deeper.db"))
@@ -117,7 +125,9 @@ def test_a_version_changes_with_the_content(site: Site) -> None:
     store = site.open()
     store.write(NAME, [b"one"])
     first = store.version(NAME)
-    assert (bool(first), store.version(NAME), store.version("missing.db")) == (bool(site.server), first, "")
+    assert bool(first) == bool(site.server)
+    assert store.version(NAME) == first
+    assert store.version("missing.db") == ""
     store.write(NAME, [b"two"], overwrite=True)
     assert not first or store.version(NAME) != first
 
@@ -131,22 +141,30 @@ def test_the_newest_good_backup_of_another_tool(site: Site) -> None:
     store = site.open()
     found = find(store, SnapshotReference(store.url, latest="verified"), datetime.now(UTC))
     held_copy.release_all()
-    assert (found.name, len(found.choice.reading.find_skipped(found.choice.ranking))) == (
-        "etcd-2026-04-09_02:00:01/snapshot.db",
-        2,
-    )
+    assert found.name == "etcd-2026-04-09_02:00:01/snapshot.db"
+    assert len(found.choice.reading.find_skipped(found.choice.ranking)) == 2
 
 
 @pytest.mark.parametrize(
-    "name", ["a", "9-x_y.Z", "with space.db", "a+b=c@d,e.db", "50%.db", "ünï.db", "~x'(1)!.db", "a#b?c&d"]
+    "name",
+    [
+        pytest.param("a", id="one-letter"),
+        pytest.param("9-x_y.Z", id="digit-first-and-upper-case"),
+        pytest.param("with space.db", id="space"),
+        pytest.param("a+b=c@d,e.db", id="reserved-in-urls"),
+        pytest.param("50%.db", id="percent-sign"),
+        pytest.param("ünï.db", id="not-ascii"),
+        pytest.param("~x'(1)!.db", id="special-in-shells"),
+        pytest.param("a#b?c&d", id="fragment-and-query"),
+    ],
 )
 def test_files_with_unusual_names_can_be_written_read_and_removed(site: Site, name: str) -> None:
     store = site.open()
     store.write(name, [name.encode()])
-    assert names(store) == [name]
+    assert list_names(store) == [name]
     assert b"".join(store.read(name)) == name.encode()
     store.remove(name)
-    assert names(store) == []
+    assert list_names(store) == []
 
 
 @pytest.mark.parametrize("name", ["", ".", "..", "a/../../b", "/etc/passwd"])
@@ -168,10 +186,10 @@ def test_a_hundred_sidecars_are_all_listed(site: Site) -> None:
     store = site.open()
     for number in range(100):
         store.write(f"a-{number:03d}.db.json", [b"{}"])
-    assert names(store) == [f"a-{number:03d}.db.json" for number in range(100)]
+    assert list_names(store) == [f"a-{number:03d}.db.json" for number in range(100)]
 
 
-@pytest.mark.parametrize("size", [1000, 20_000_000])
+@pytest.mark.parametrize("size", [pytest.param(1000, id="one-part"), pytest.param(20_000_000, id="many-parts")])
 def test_one_of_two_concurrent_writers_of_a_name_wins_with_a_whole_file(site: Site, size: int) -> None:
     """One of them has it, the other one is told; whoever it is, it is whole."""
     told: list[BaseException] = []
@@ -179,12 +197,12 @@ def test_one_of_two_concurrent_writers_of_a_name_wins_with_a_whole_file(site: Si
     data = [bytes([number]) * size for number in (1, 2)]
 
     def write(number: int) -> None:
-        def source() -> Iterator[bytes]:
+        def read_when_both_have_begun() -> Iterator[bytes]:
             both.wait(30)  # the first look has been taken by both
-            yield from pieces(data[number])
+            yield from split_into_pieces(data[number])
 
         try:
-            site.open().write(NAME, source())
+            site.open().write(NAME, read_when_both_have_begun())
         except AlreadyThere as error:
             told.append(error)
 
@@ -195,7 +213,7 @@ def test_one_of_two_concurrent_writers_of_a_name_wins_with_a_whole_file(site: Si
         thread.join(120)
     store = site.open()
     assert b"".join(store.read(NAME)) in data
-    assert names(store) == [NAME]
+    assert list_names(store) == [NAME]
     # Of two large ones that end in the same milliseconds, a bucket tells nobody: docs/reference/stores.md says so.
     assert len(told) == 1 or (size > 8 << 20 and site.kind != "file")
     assert site.left() == []
@@ -203,7 +221,7 @@ def test_one_of_two_concurrent_writers_of_a_name_wins_with_a_whole_file(site: Si
 
 def test_a_prefix_with_and_without_a_slash(bucket: Site) -> None:
     bucket.open("/").write(NAME, [b"x"])
-    assert names(bucket.open()) == [NAME]
+    assert list_names(bucket.open()) == [NAME]
     assert bucket.open().url == bucket.open("/").url
 
 
@@ -212,15 +230,15 @@ def test_a_bucket_works_without_a_prefix(bucket: Site) -> None:
     store = bucket.open()
     store.write(NAME, [b"x"])
     try:
-        assert NAME in names(store)
-        assert "deep" not in names(store)
+        assert NAME in list_names(store)
+        assert "deep" not in list_names(store)
     finally:
         store.remove(NAME)
 
 
 def test_a_prefix_does_not_match_a_longer_prefix(bucket: Site) -> None:
     bucket.open("-not").write(NAME, [b"x"])
-    assert names(bucket.open()) == []
+    assert list_names(bucket.open()) == []
 
 
 PEAK = r"""
@@ -236,12 +254,12 @@ print(int(re.search(r"VmHWM:\s+(\d+)", open("/proc/self/status").read())[1]) // 
 
 
 def test_memory_does_not_grow_with_the_snapshot(bucket: Site) -> None:
-    def peak(count: int) -> int:
+    def measure_peak_memory(count: int) -> int:
         place = bucket.place(f"/{count}")
         argv = [sys.executable, "-c", PEAK, place.url, place.endpoint, str(count)]
         return int(subprocess.run(argv, check=True, capture_output=True, text=True).stdout)
 
-    small, large = peak(40), peak(200)
+    small, large = measure_peak_memory(40), measure_peak_memory(200)
     assert large < 150
     assert large < small + 30
 
@@ -250,7 +268,7 @@ def test_what_is_read_is_asked_for_in_pieces(site: Site) -> None:
     """Who reads slowly does not have it all in memory; who stops half-way stops the server too."""
     store = site.open()
     data = os.urandom(20_000_000)
-    store.write(NAME, pieces(data))
+    store.write(NAME, split_into_pieces(data))
     reading = store.read(NAME)
     first = next(iter(reading))
     time.sleep(0.3)

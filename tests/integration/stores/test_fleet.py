@@ -20,7 +20,7 @@ from tests.unit.drill.conftest import drills as drills
 pytestmark = pytest.mark.stores
 
 
-def pod(job: Json, index: int, home: Path, secret: dict[str, str]) -> tuple[int, str | None]:
+def run_pod(job: Json, index: int, home: Path, secret: dict[str, str]) -> tuple[int, str | None]:
     """Run an index, with its mounts below ``home``. Return its exit code, and what the Job's policy does then."""
     (container,) = job["template"]["spec"]["containers"]
     words = [w.replace("$(JOB_COMPLETION_INDEX)", str(index)) for w in container["command"][1:]]
@@ -59,7 +59,7 @@ def test_the_fleet_report_has_the_result_of_every_clusters_drill(aws: Site, dril
         (drills.home / "plan" / name).write_text(text.replace("/etc/runbook", str(drills.home)))
     job = cronjob["spec"]["jobTemplate"]["spec"]
     ended = [
-        pod(job, index, drills.home, aws.server.env | aws.server.no_metadata) for index in range(job["completions"])
+        run_pod(job, index, drills.home, aws.server.env | aws.server.no_metadata) for index in range(job["completions"])
     ]
     assert ended == [(0, None), (3, "FailIndex"), (7, "FailIndex"), (8, "Count")]
     options = ("--endpoint", place.endpoint, "--region", place.region, "--allowed-signers", signed.allowed)

@@ -33,7 +33,10 @@ def test_a_bucket_that_is_not_there(bucket: Site) -> None:
 
 @pytest.mark.parametrize(
     ("name", "value"),
-    [("AWS_SECRET_ACCESS_KEY", "not-this-secret-0123456789"), ("AWS_ACCESS_KEY_ID", "AKIDNOBODY")],
+    [
+        pytest.param("AWS_SECRET_ACCESS_KEY", "not-this-secret-0123456789", id="wrong-secret"),
+        pytest.param("AWS_ACCESS_KEY_ID", "AKIDNOBODY", id="unknown-key-id"),
+    ],
 )
 def test_a_wrong_key(aws: Site, monkeypatch: pytest.MonkeyPatch, name: str, value: str) -> None:
     assert aws.server
@@ -45,8 +48,12 @@ def test_a_wrong_key(aws: Site, monkeypatch: pytest.MonkeyPatch, name: str, valu
 @pytest.mark.parametrize(
     ("name", "value"),
     [
-        ("AZURE_STORAGE_ACCOUNT_KEY", "bm90IHRoaXMgc2VjcmV0"),
-        ("AZURE_STORAGE_SAS_TOKEN", "sv=2023-11-03&sp=rwl&sr=c&se=2040-01-01T00:00:00Z&sig=bm90IHRoaXMgc2ln"),
+        pytest.param("AZURE_STORAGE_ACCOUNT_KEY", "bm90IHRoaXMgc2VjcmV0", id="account-key"),
+        pytest.param(
+            "AZURE_STORAGE_SAS_TOKEN",
+            "sv=2023-11-03&sp=rwl&sr=c&se=2040-01-01T00:00:00Z&sig=bm90IHRoaXMgc2ln",
+            id="sas-token",
+        ),
     ],
 )
 @pytest.mark.long
@@ -105,7 +112,7 @@ def test_keys_of_a_profile(aws: Site, monkeypatch: pytest.MonkeyPatch, tmp_path:
     assert [entry.name for entry in aws.open().entries()] == [NAME]
 
 
-@pytest.mark.parametrize("size", [1, 20])
+@pytest.mark.parametrize("size", [pytest.param(1, id="one-part"), pytest.param(20, id="many-parts")])
 def test_checksums_as_amazon_gets_them(aws: Site, monkeypatch: pytest.MonkeyPatch, size: int) -> None:
     """The server verifies them, here in a bucket with Object Lock."""
     monkeypatch.setattr("runbook.stores.providers.aws._is_amazon", lambda _: True)
@@ -124,7 +131,15 @@ def test_a_wrong_region_is_reported(aws: Site) -> None:
 
 
 @pytest.mark.parametrize(
-    "url", ["s3://", "s3:///x", "http://x/y", "s3://key:secret@bucket/x", "s3://bucket/x?secret=1", ""]
+    "url",
+    [
+        pytest.param("s3://", id="only-a-scheme"),
+        pytest.param("s3:///x", id="no-bucket"),
+        pytest.param("http://x/y", id="another-scheme"),
+        pytest.param("s3://key:secret@bucket/x", id="with-credentials"),
+        pytest.param("s3://bucket/x?secret=1", id="with-a-query"),
+        pytest.param("", id="empty"),
+    ],
 )
 def test_an_invalid_bucket_url_is_refused_with_the_expected_form(url: str) -> None:
     text = told(lambda: ObjectStorage(StoreLocation(url)))
@@ -132,12 +147,12 @@ def test_an_invalid_bucket_url_is_refused_with_the_expected_form(url: str) -> No
     assert "secret@" not in text
 
 
-@pytest.mark.parametrize("url", ["gs://bucket/x", "az://bucket/x"])
+@pytest.mark.parametrize("url", [pytest.param("gs://bucket/x", id="google"), pytest.param("az://bucket/x", id="azure")])
 def test_server_side_encryption_is_refused_for_stores_other_than_s3(url: str) -> None:
     assert "serverSideEncryption" in told(lambda: ObjectStorage(StoreLocation(url, server_side="AES256")))
 
 
-@pytest.mark.parametrize("size", [1, 20])
+@pytest.mark.parametrize("size", [pytest.param(1, id="one-part"), pytest.param(20, id="many-parts")])
 def test_encryption_is_asked_for(aws: Site, size: int) -> None:
     """As the request on the wire says."""
     assert aws.server

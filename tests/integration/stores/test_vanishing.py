@@ -33,7 +33,7 @@ ENDS = pytest.mark.parametrize(
 )
 
 
-def hit(server: Server, how: str) -> None:
+def take_down(server: Server, how: str) -> None:
     """The server's end."""
     if how == "killed":
         server.kill()
@@ -48,12 +48,12 @@ def test_the_server_vanishes_in_an_upload(own: Site, soon: None, how: str, monke
     server, store = own.server, own.open()
     assert server
 
-    def source() -> Iterator[bytes]:
+    def read_and_disturb_the_server() -> Iterator[bytes]:
         yield from pieces(30)
-        hit(server, how)
+        take_down(server, how)
         yield from pieces(30)
 
-    told(lambda: store.write(NAME, source()), "unreachable")
+    told(lambda: store.write(NAME, read_and_disturb_the_server()), "unreachable")
     if how == "killed":
         server.start()
         with contextlib.suppress(Refused):  # Azurite forgets what it was told in the last seconds
@@ -78,16 +78,16 @@ def test_who_waits_for_a_server_that_vanished_is_told_so(
     assert server
     store = ObjectStorage(own.place(), lines.append)
 
-    def source() -> Iterator[bytes]:
+    def read_and_disturb_the_server() -> Iterator[bytes]:
         yield from pieces(30)
         time.sleep(1.5)  # for what is on its way: a crowded machine may confirm it late, and that is told
         lines.clear()
         time.sleep(2.5)  # which is no silence of the store
         assert lines == []
-        hit(server, how)
+        take_down(server, how)
         yield from pieces(30)
 
-    told(lambda: store.write(NAME, source()))
+    told(lambda: store.write(NAME, read_and_disturb_the_server()))
     golden(re.sub(r" 1[\d.]* s;", " 1 s;", lines[0].replace(store.url, "<URL>")))
     assert 2 <= len(lines) <= 5
 
@@ -107,7 +107,7 @@ def test_who_reads_from_a_server_that_vanished_is_told_so(
     lines.clear()  # on a crowded machine the store may be slow enough to be told of
     time.sleep(2)  # which is no silence of the store
     assert lines == []
-    hit(own.server, how)
+    take_down(own.server, how)
     told(lambda: list(reading))
     assert re.match(rf"{re.escape(store.url)}: \D+ 1", lines[0])
     assert 1 <= len(lines) <= 4
@@ -143,7 +143,7 @@ def test_the_server_vanishes_while_it_is_read(own: Site, how: str, request: pyte
     had, reading = 0, iter(store.read(NAME))
     while had < 10 << 20:
         had += len(next(reading))
-    hit(server, how)
+    take_down(server, how)
     rest: list[int] = []
     told(lambda: rest.extend(map(len, reading)), "unreachable")
     assert had + sum(rest) < 60 << 20
@@ -155,22 +155,22 @@ def test_a_server_that_is_back_in_time_is_waited_for(own: Site) -> None:
     assert server
     data = [os.urandom(1 << 20) for _ in range(60)]
 
-    def away() -> None:
+    def interrupt_server() -> None:
         # MinIO, stopped in order, refuses the parts in flight with 499, which the library does not send again.
         server.kill() if own.kind == "s3" else server.stop()
         threading.Timer(1.5, server.start).start()
 
-    def source() -> Iterator[bytes]:
+    def read_and_disturb_the_server() -> Iterator[bytes]:
         for number, piece in enumerate(data):
             if number == 30:
-                away()
+                interrupt_server()
             yield piece
 
-    store.write(NAME, source())
+    store.write(NAME, read_and_disturb_the_server())
     had = bytearray()
     for piece in store.read(NAME):
         if len(had) < 10 << 20 <= len(had) + len(piece):
-            away()
+            interrupt_server()
         had += piece
     assert had == b"".join(data)
 
@@ -233,12 +233,12 @@ def test_the_file_of_a_concurrent_writer_is_kept_and_reported(bucket: Site, monk
 
     store, put = bucket.open(), obstore.put
 
-    def two(*args: Any, **options: Any) -> Any:
+    def put_and_overwrite(*args: Any, **options: Any) -> Any:
         done = put(*args, **options)
         bucket.foreign(NAME, b"theirs")
         return done
 
-    monkeypatch.setattr(obstore, "put", two)
+    monkeypatch.setattr(obstore, "put", put_and_overwrite)
     with pytest.raises(AlreadyThere):
         store.write(NAME, pieces(20))
     assert b"".join(store.read(NAME)) == b"theirs"
@@ -265,7 +265,7 @@ print("done")
 """
 
 
-@pytest.mark.parametrize("size", [0, 40])
+@pytest.mark.parametrize("size", [pytest.param(0, id="before-the-first-byte"), pytest.param(40, id="after-some-parts")])
 def test_ctrl_c_leaves_nothing(bucket: Site, size: int) -> None:
     place = bucket.place()
     argv = [sys.executable, "-c", WRITER, place.url, place.endpoint, str(size), "60"]

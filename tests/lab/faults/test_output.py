@@ -90,7 +90,7 @@ def test_hostile_answers_of_a_host_are_refused_with_bounded_memory_and_clean_out
     began, most = time.monotonic(), 0
     process = row.popen("run", row.plan, "--yes")
     while process.poll() is None and time.monotonic() - began < 200:
-        most = max(most, _memory(process.pid))
+        most = max(most, _read_memory(process.pid))
         if most > 400_000:
             process.kill()
         time.sleep(0.05)
@@ -106,7 +106,7 @@ def test_hostile_answers_of_a_host_are_refused_with_bounded_memory_and_clean_out
     row.untouched()
 
 
-def _memory(pid: int) -> int:
+def _read_memory(pid: int) -> int:
     """Resident kB."""
     try:
         return int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * 4

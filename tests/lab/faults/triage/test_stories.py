@@ -45,7 +45,8 @@ def test_two_disks_destroyed_and_the_third_killed_during_writes(up: Up) -> None:
     found = responder.triage("-o", "plans")
 
     assert responder.tree() == before
-    assert (found["recommended"], found["ways"]["survivor"]["plan"]) == ("survivor", "plans/survivor.yaml")
+    assert found["recommended"] == "survivor"
+    assert found["ways"]["survivor"]["plan"] == "plans/survivor.yaml"
     responder.follow(found["ways"]["survivor"])
     responder.assert_whole()
     print(f"{len(acknowledged)} acknowledged writes")
@@ -64,7 +65,8 @@ def test_most_hosts_are_gone_for_good(up: Up) -> None:
     takes_writes(responder, "m3")
     assert responder.get("m3", "era") == "kept"
     found = responder.triage()
-    assert (found["recommended"], [w["id"] for w in found["warnings"]]) == ("nothing", ["host-ignored"] * 2)
+    assert found["recommended"] == "nothing"
+    assert [warning["id"] for warning in found["warnings"]] == ["host-ignored"] * 2
 
 
 def test_a_kubernetes_that_is_newer_than_the_tested_ones_is_only_a_warning(up: Up) -> None:
@@ -73,14 +75,16 @@ def test_a_kubernetes_that_is_newer_than_the_tested_ones_is_only_a_warning(up: U
     responder.lab.exec("m1", ["sed", "-i", newer, "/etc/kubernetes/manifests/kube-apiserver.yaml"], check=True)
     eventually("triage finds no fault", lambda: responder.triage(hosts="m1")["recommended"] == "nothing", every=1)
     warned = [one for one in responder.triage(hosts="m1")["warnings"] if one["id"] == "newer-versions"]
-    assert ["1.99" in json.dumps(one) for one in warned] == [True]
+    assert len(warned) == 1
+    assert "1.99" in json.dumps(warned[0])
 
 
 def test_the_hosts_with_the_data_are_silent_and_the_first_node_is_empty(up: Up) -> None:
     responder = up()
     do(responder, "crash m2 m3", "stop m1", "wipe m1", "start_empty m1")
     found = responder.triage()
-    assert (found["recommended"], found["ways"]["survivor"]["open"]) == ("restart", False)
+    assert found["recommended"] == "restart"
+    assert found["ways"]["survivor"]["open"] is False
     assert [member["data"] for member in found["members"]] == ["empty-cluster", "unknown", "unknown"]
 
 
@@ -113,7 +117,8 @@ def test_a_crashing_api_server_needs_no_restore(up: Up) -> None:
     do(responder, "kill m1")
     takes_writes(responder, "m1")
     found = responder.triage("--snapshot", responder.snapshot)
-    assert (found["recommended"], found["ways"]["restart"]["open"]) == ("investigate", False)
+    assert found["recommended"] == "investigate"
+    assert found["ways"]["restart"]["open"] is False
     assert [ended["pod"] for ended in found["members"][0]["exits"]] == ["kube-apiserver"]
     responder.lab.exec("m1", ["mv", "/root/key", key], check=True)
     responder.follow(found["ways"]["investigate"])
@@ -194,7 +199,7 @@ def test_an_empty_cluster_stops_before_the_survivors_certificates_are_renewed(up
     responder.assert_whole()
 
 
-@pytest.mark.parametrize("host", ["m1", "m2"])
+@pytest.mark.parametrize("host", [pytest.param("m1", id="first-node"), pytest.param("m2", id="joined-node")])
 def test_only_the_wiped_host_is_named(host: str, up: Up) -> None:
     """The first node's files name no other member, but the snapshot does. The second's name only the first."""
     responder = up()
@@ -215,7 +220,8 @@ def test_a_copy_of_the_manifest_and_another_ca_come_before_a_replacement(up: Up)
     mistakes = "cd /etc/kubernetes && cp manifests/etcd.yaml manifests/etcd.yaml.bak && cp pki/ca.crt pki/etcd/ca.crt"
     responder.lab.exec("m1", ["sh", "-c", mistakes], check=True)
     found = responder.triage()
-    assert (found["recommended"], found["ways"]["replace-member"]["open"]) == ("investigate", False)
+    assert found["recommended"] == "investigate"
+    assert found["ways"]["replace-member"]["open"] is False
     assert {"manifest-copy", "other-ca"} <= {problem["id"] for problem in found["problems"]}
 
 

@@ -25,7 +25,9 @@ def series(request: pytest.FixtureRequest) -> str:
 
 
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("count", [3, pytest.param(300, marks=pytest.mark.sweep)])
+@pytest.mark.parametrize(
+    "count", [pytest.param(3, id="sample"), pytest.param(300, marks=pytest.mark.sweep, id="sweep")]
+)
 def test_the_replay_to_random_revisions_gives_the_same_hashes_as_etcd(series: str, count: int) -> None:
     with cluster(1, series, "--snapshot-count=100") as (member,):
         work = Workload(member, count)
@@ -53,7 +55,8 @@ def test_the_result_is_a_database_like_any_other(series: str) -> None:
         recover([member], last)
         with member.restored("--bump-revision=1000", "--mark-compacted") as second:
             lease = second.call("lease/timetolive", ID=7, keys=True)
-            assert (lease["grantedTTL"], lease["keys"]) == ("900", [b64("/leased")])
+            assert lease["grantedTTL"] == "900"
+            assert lease["keys"] == [b64("/leased")]
             Workload(second, 1).run(150)
             second.delete("/leased")
             state = second.state()
@@ -109,7 +112,9 @@ def test_a_write_after_one_of_two_alarms_is_disarmed(series: str) -> None:
             assert recover([member], revision, base).lost["created"] == 0
 
 
-@pytest.mark.parametrize("rounds", [10, pytest.param(100, marks=pytest.mark.sweep)])
+@pytest.mark.parametrize(
+    "rounds", [pytest.param(10, id="sample"), pytest.param(100, marks=pytest.mark.sweep, id="sweep")]
+)
 def test_no_acknowledged_write_is_lost(rounds: int) -> None:
     assert acks.play(rounds)["acknowledged writes"] >= rounds
 
