@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.cluster.kubeadm_objects import UPLOAD_CONFIG
+from runbook.survey import migrations
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
 from runbook.triage.decision import WAYS
 from runbook.triage.deletions import choose_history_keeper, is_undo_window_closing, select_deletions_to_undo
@@ -51,7 +52,7 @@ def find_warnings(situation: Situation, recommended: Way | None = None) -> Itera
             f"{text}; do not `finish` that run yet, and if you have a newer backup, name it with --snapshot",
         )
     if not cluster.copies:
-        yield from _warn_by_revisions(cluster)
+        yield from migrations.warn_by_revisions(cluster)
     yield from _warn_of_deletions(situation)
 
 
@@ -85,21 +86,6 @@ def _describe_missing_config(cluster: ClusterFacts) -> str:
         text += f"; joins and upgrades need it, and `{undelete}` brings it back"
         text += f"; without a backup, type `{UPLOAD_CONFIG}` with your kubeadm configuration"
     return text
-
-
-def _warn_by_revisions(cluster: ClusterFacts) -> Iterator[tuple[str, str]]:
-    """Yield the ID and text of a warning for each copy with a higher revision than the members' data.
-
-    This is for the saved facts of an older release, which have no ranking of the copies.
-    """
-    highest = max((member.revision for member in cluster.members), default=0)
-    if cluster.survivor and not cluster.has_quorum and (cluster.snapshot.revision or 0) > highest:
-        yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
-    newest = max((member.revision for member in cluster.members if member.data is not MemberDataState.EMPTY), default=0)
-    for data in cluster.set_aside:
-        if not cluster.other_source and data.revision > newest:
-            text = f"{data.directory} on {data.member} has a higher revision than the members' data, {data.revision}"
-            yield "set-aside-newer", f"{text}; to use it instead, restore {data.url}"
 
 
 def _has_repair_kept_history(cluster: ClusterFacts) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from runbook.members.recovery.moment import rfc3339
+from runbook.survey import migrations
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, list_names
 from runbook.triage.situation import Situation
@@ -101,22 +102,14 @@ def _describe_loss(cluster: ClusterFacts) -> str:
     loses = "every change since the snapshot"
     if (copy := cluster.copy_of(cluster.snapshot.url)) and copy.last_write:
         loses += f", whose last write was at {rfc3339(copy.last_write)}"
-    snapshot_revision = cluster.snapshot.revision or 0
-    newest = max((member.revision for member in cluster.members if member.data is MemberDataState.INTACT), default=0)
-    if cluster.other_source and cluster.other_source.revision is not None:
-        newest = max(newest, cluster.other_source.revision)
-    if newest >= snapshot_revision > 0 and not cluster.copies:
-        loses += f": the snapshot has revision {snapshot_revision}, and the members have {newest}"
+    if not cluster.copies and (revisions := migrations.describe_revisions(cluster)):
+        loses += f": {revisions}"
     return loses
 
 
 def _is_newer_than_the_disks(cluster: ClusterFacts) -> bool:
-    """Return True if the members' disks offer a source too, but the snapshot is newer.
-
-    The saved facts of an older release have no ranking of the copies, so their revisions are compared instead.
-    """
+    """Return True if the members' disks offer a source too, but the snapshot is newer."""
     source = cluster.replay or cluster.snapshot
     if copy := cluster.copy_of(source.url):
         return copy.chosen and bool(cluster.survivor or cluster.other_source)
-    on_disk = cluster.other_source.revision if cluster.other_source else None
-    return on_disk is not None and source.revision is not None and on_disk < source.revision
+    return migrations.is_above_the_disks(cluster, source.revision)
