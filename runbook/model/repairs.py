@@ -274,7 +274,9 @@ class Undelete(Repair):
     needs_own_plan = True
     changes_hosts = may_interrupt_api = False
     kept_on_hosts = "the copies of the objects"
-    remains_after_undo = "any volume that was set to Retain stays so, and edits to a default ServiceAccount stay too"
+    remains_after_undo = (
+        "volumes keep the reclaim policy Retain, and default ServiceAccounts keep the settings that the run gave them"
+    )
 
     @property
     def required_hosts(self) -> tuple[str, ...]:
@@ -322,7 +324,7 @@ class Revert(Undelete):
     verb, options = "revert", (*Undelete.options, "through", "restored")
     remains_after_undo = (
         "an object that somebody has changed since the revert keeps that change, "
-        "any volume that was set to Retain stays so, and no StatefulSet is scaled down if that deletes its claims"
+        "volumes keep the reclaim policy Retain, and no StatefulSet is scaled down if that deletes its claims"
     )
 
     def __str__(self) -> str:
