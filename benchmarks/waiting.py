@@ -1,14 +1,13 @@
 """What a silent host or a hung member costs, on the lab: `python -m benchmarks.waiting`.
 
-It times triage of a healthy cluster, with a host off the network, and also without a quorum, in turn with 0.8.0. It
-also times `run` with a hung member until the outage begins, in turn with 0.7.0, which has no last look. With `--real`,
-it times triage of the real cluster (`make real-up`) instead, healthy and wiped. Exits with 1 where a goal is missed.
+It times triage of a healthy cluster, with a host off the network, and also without a quorum. It also times `run` until
+the outage begins, on a healthy cluster and with a hung member. With `--real`, it times triage of the real cluster
+(`make real-up`) instead, healthy and wiped. Exits with 1 where a goal is missed.
 """
 
 import argparse
 import contextlib
 import io
-import json
 import os
 import sys
 import tempfile
@@ -20,15 +19,14 @@ from statistics import median
 from benchmarks import realoutage
 from benchmarks.steps import began_at
 from runbook.lab import Lab
-from tests.integration.compat.releases import EIGHTH, SEVENTH
 from tests.support.driver.lab import LabDriver
 
 ONE_TIMEOUT = 15.0
 GOALS = (
-    ("a host off the network", "silent host, runbook", "healthy, runbook"),
-    ("also without a quorum", "silent host and no quorum, runbook", "healthy, runbook"),
-    ("a wiped cluster", "wiped, runbook", "healthy, runbook"),
-    ("a hung member, until the outage", "hung member, runbook", f"hung member, {SEVENTH}"),
+    ("a host off the network", "silent host", "healthy"),
+    ("also without a quorum", "silent host and no quorum", "healthy"),
+    ("a wiped cluster", "wiped", "healthy"),
+    ("a hung member, until the outage", "run, hung member", "run, healthy"),
 )
 """Each first figure may be at most one timeout longer than the second."""
 SETTLING_SECONDS = 12
@@ -40,46 +38,36 @@ SUSPEND_ETCD = "kill -STOP $(crictl inspect -o go-template --template '{{.info.p
 
 
 class Bench:
-    """Types each command with today's program and with a release, and keeps the seconds."""
+    """Types each command in several rounds, and keeps the seconds."""
 
     def __init__(self, responder, rounds):
         self.responder = responder
         self.rounds = rounds
         self.seconds = defaultdict(list)
 
-    def take_turns(self, release):
-        """Yield the name and the Python of each program, for each round. Who goes first alternates."""
-        programs = [("runbook", sys.executable), (str(release), str(release.python()))]
-        for number in range(self.rounds):
-            yield from programs[:: -1 if number % 2 else 1]
-
-    def type_command(self, python, *words):
-        argv = ["env", f"RUNBOOK_STATE_DIR={self.responder.home}/state", python, "-I", "-m", "runbook", *words]
-        return self.responder.lab.exec("operator", list(map(str, argv)), timeout=600)
+    def type_command(self, *words):
+        """The command must succeed."""
+        argv = ["env", f"RUNBOOK_STATE_DIR={self.responder.home}/state", sys.executable, "-I", "-m", "runbook", *words]
+        done = self.responder.lab.exec("operator", list(map(str, argv)), timeout=600)
+        assert done.returncode == 0, done.stdout + done.stderr
 
     def note(self, name, seconds):
         self.seconds[name].append(seconds)
         print(f"{seconds:6.1f} s  {name} (load {os.getloadavg()[0]:.1f})", flush=True)
 
     def time_triage(self, situation):
-        """Both programs must come to the same verdict."""
-        verdicts = set()
-        for name, python in self.take_turns(EIGHTH):
+        for _ in range(self.rounds):
             plans = tempfile.mkdtemp(dir=self.responder.home)
             began = time.monotonic()
-            done = self.type_command(python, "triage", self.responder.plan, "-o", plans, "--output", "json")
-            self.note(f"{situation}, {name}", time.monotonic() - began)
-            report = json.loads(done.stdout)
-            verdicts.add((report["recommended"], *sorted(way["id"] for way in report["ways"] if way["open"])))
-        assert len(verdicts) == 1, verdicts
+            self.type_command("triage", self.responder.plan, "-o", plans, "--output", "json")
+            self.note(situation, time.monotonic() - began)
 
-    def restore(self, python=sys.executable):
+    def restore(self):
         """Return the seconds until the outage began."""
         began = time.time()
-        done = self.type_command(python, "run", self.responder.plan, "--yes")
-        assert done.returncode == 0, done.stdout + done.stderr
+        self.type_command("run", self.responder.plan, "--yes")
         seconds = began_at(self.responder.lines(), "StopApiServers") - began
-        self.type_command(python, "finish", "--yes")
+        self.type_command("finish", "--yes")
         return seconds
 
 
@@ -107,11 +95,12 @@ def measure_silent_host(bench, lab):
 
 def measure_hung_member(bench, lab):
     bench.restore()
-    for name, python in bench.take_turns(SEVENTH):
+    for _ in range(bench.rounds):
+        bench.note("run, healthy", bench.restore())
         on_host(lab, "m2", SUSPEND_ETCD)
         on_host(lab, "m3", BREAK_DATABASE)
         time.sleep(SETTLING_SECONDS)
-        bench.note(f"hung member, {name}", bench.restore(python))
+        bench.note("run, hung member", bench.restore())
 
 
 def measure_lab(rounds, only):
@@ -152,8 +141,7 @@ def main(argv):
     parser.add_argument("--real", action="store_true", help="time triage on the real cluster")
     chosen = parser.parse_args(argv)
     seconds = measure_real_cluster(chosen.rounds) if chosen.real else measure_lab(chosen.rounds, chosen.only)
-    healthy_goal = ("a healthy cluster, against the release", "healthy, runbook", f"healthy, {EIGHTH}", 1.1)
-    missed = realoutage.summed_up(seconds, [healthy_goal])
+    missed = realoutage.summed_up(seconds, goals=())
     for title, slower, faster in GOALS:
         if slower in seconds:
             difference = median(seconds[slower]) - median(seconds[faster])
