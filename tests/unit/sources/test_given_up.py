@@ -145,7 +145,9 @@ def test_the_list_marks_what_was_given_up_and_calls_no_record_foreign(history):
     assert listed["backups"] == []
 
 
-@pytest.mark.parametrize(("shipped_again", "gaps"), [(2.99, 0), (2, 1)], ids=["at once", "an hour later"])
+@pytest.mark.parametrize(
+    ("shipped_again", "gaps"), [pytest.param(2.99, 0, id="at once"), pytest.param(2, 1, id="an hour later")]
+)
 def test_the_list_shows_a_restore_and_only_the_gap_after_it(history, shipped_again, gaps):
     history.ship(history.save(5), [4, 3.1])
     write_record(history.shelf.path, make_fork(REVISION + 1, hours_ago=3))

@@ -93,12 +93,12 @@ BOMBS = {
 
 @pytest.mark.parametrize("text", BOMBS.values(), ids=BOMBS.keys())
 def test_a_hostile_manifest_is_refused_quickly(text: str) -> None:
-    def work() -> None:
+    def assert_short_error() -> None:
         with pytest.raises(ParseError) as refused:
             pod_manifest.parse_manifest(text)
         assert len(str(refused.value)) < 1000
 
-    run_within_limits(work, seconds=5)
+    run_within_limits(assert_short_error, seconds=5)
 
 
 def test_a_manifest_with_a_few_aliases_is_read() -> None:
@@ -139,7 +139,7 @@ READERS: dict[str, Callable[[str], Any]] = {
 @pytest.mark.parametrize("reader", READERS.values(), ids=READERS.keys())
 @pytest.mark.parametrize("text", JSONS.values(), ids=JSONS.keys())
 def test_hostile_json_is_refused_quickly(text: str, reader: Callable[[str], Any]) -> None:
-    def work() -> None:
+    def assert_short_error() -> None:
         said = ""
         try:
             reader(text)
@@ -147,7 +147,7 @@ def test_hostile_json_is_refused_quickly(text: str, reader: Callable[[str], Any]
             said = str(error)
         assert len(said) < 1000
 
-    run_within_limits(work, seconds=3.0)
+    run_within_limits(assert_short_error, seconds=3.0)
 
 
 def test_a_huge_answer_of_small_values_is_not_read() -> None:
@@ -198,17 +198,18 @@ def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
 
 def test_a_plan_with_numbers_of_5000_digits_is_refused(tmp_path: Path) -> None:
     good = (Path(__file__).parents[3] / "plans/ha.yaml").read_text()
-    for old, new in (
-        ("apiVersion: runbook/v1", "apiVersion: runbook/v1"),
-        ("\nspec:\n", f"\nspec:\n  timeouts: {{stop: {NINES}s}}\n"),
-        ("\nspec:\n", f"\nspec:\n  cluster: {{bumpRevision: {NINES}}}\n"),
-        ("\nspec:\n", f"\nspec:\n  restore: {{owner: '{NINES}:{NINES}'}}\n"),
-        (":2380", f":{NINES}"),
-    ):
+    changes = {
+        "nothing": ("apiVersion: runbook/v1", "apiVersion: runbook/v1"),
+        "a timeout": ("\nspec:\n", f"\nspec:\n  timeouts: {{stop: {NINES}s}}\n"),
+        "the bump": ("\nspec:\n", f"\nspec:\n  cluster: {{bumpRevision: {NINES}}}\n"),
+        "the owner": ("\nspec:\n", f"\nspec:\n  restore: {{owner: '{NINES}:{NINES}'}}\n"),
+        "a port": (":2380", f":{NINES}"),
+    }
+    for name, (old, new) in changes.items():
         file = tmp_path / "p.yaml"
         file.write_text(good.replace(old, new))
         problems = run_within_limits(partial(planfile.validate, file))
-        assert old == new or [p for p in problems if not p.warning]
+        assert old == new or [p for p in problems if not p.warning], name
 
 
 # Findings and probes.
@@ -224,10 +225,10 @@ def test_a_finding_is_cut_to_a_screenful_however_long_the_answer() -> None:
 
 
 def test_a_probe_that_cannot_be_judged_is_unknown() -> None:
-    def judged(_: Result) -> str:
+    def fail_to_judge(_: Result) -> str:
         raise ValueError(NINES)
 
-    answer = judge_answer(Question("it is there", Command(("x",)), judged), Result(0, "x"))
+    answer = judge_answer(Question("it is there", Command(("x",)), fail_to_judge), Result(0, "x"))
     assert answer.verdict is ProbeVerdict.UNKNOWN
     assert len(answer.reason_text) < 1000
 
@@ -235,7 +236,7 @@ def test_a_probe_that_cannot_be_judged_is_unknown() -> None:
 ODD = [NINES, DEEP, "\x1b]52;c;aGk=\x07" * 1000, "x" * 4_000_000, "² ٣ -1 nan inf 1e999\n" * 50, "\n" * 1000, BOMB, ""]
 
 
-def judges_itself(checks, nodes, reply):
+def assert_no_check_fails_itself(checks, nodes, reply):
     """Make one pass over hosts that answer each question with ``reply``."""
     hosts = SimpleNamespace(ask=lambda asks: {host: tuple(map(reply, asked)) for host, asked in asks.items()})
     made, inputs = plan(3), RunInputs("x")
@@ -259,15 +260,16 @@ def test_no_check_fails_itself_by_what_hosts_say(check: Any) -> None:
         return
     for text in ODD:
         run_within_limits(
-            lambda text=text: judges_itself([check], 3, lambda _: Result(0, text, text[:100])), seconds=4.0
+            lambda text=text: assert_no_check_fails_itself([check], 3, lambda _: Result(0, text, text[:100])),
+            seconds=4.0,
         )
 
 
-def etcd_yaml(*words: str) -> str:
-    """kubeadm's, with more arguments."""
-    text = sample("kubeadm-1.30-etcd-m1.yaml")
-    assert "\n    image: " in text
-    return text.replace("\n    image: ", "".join(f"\n    - {word}" for word in words) + "\n    image: ", 1)
+def build_etcd_manifest(*words: str) -> str:
+    """Return kubeadm's manifest with more arguments."""
+    before, after = sample("kubeadm-1.30-etcd-m1.yaml").split("\n    image: ", 1)
+    arguments = "".join(f"\n    - {word}" for word in words)
+    return f"{before}{arguments}\n    image: {after}"
 
 
 URLS = (
@@ -281,7 +283,7 @@ URLS = (
 )
 DIRECTORIES: dict[str, dict[str, str | None]] = {
     "odd URLs": {
-        "etcd.yaml": etcd_yaml(
+        "etcd.yaml": build_etcd_manifest(
             *(
                 f"'--{flag}={','.join(URLS)}'"
                 for flag in ("listen-client-urls", "listen-peer-urls", "advertise-client-urls")
@@ -290,7 +292,7 @@ DIRECTORIES: dict[str, dict[str, str | None]] = {
         )
     },
     "many members": {
-        "etcd.yaml": etcd_yaml(
+        "etcd.yaml": build_etcd_manifest(
             f"--initial-cluster={','.join(f'm{i}=https://m{i}.internal:2380' for i in range(14_000))}"
         )
     },
@@ -315,7 +317,7 @@ def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> N
     def reply(command):
         return Result(0, text) if manifest_files.READ_SCRIPT in command.unmasked_argv() else Result(1, "", "refused")
 
-    run_within_limits(lambda: judges_itself(concerned, 1, reply), seconds=5)
+    run_within_limits(lambda: assert_no_check_fails_itself(concerned, 1, reply), seconds=5)
 
 
 def test_no_server_url_in_a_kubeconfig_crashes_the_check() -> None:
@@ -341,7 +343,15 @@ def test_any_text_of_a_host_is_read_or_refused(text: str) -> None:
         pod_manifest.parse_manifest(text)
 
 
-@pytest.mark.parametrize("name", ["x" * 256, "ä" * 130, "a/" + "x" * 300 + ".db", "/".join(["x" * 250] * 5)])
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param("x" * 256, id="a long name"),
+        pytest.param("ä" * 130, id="a name that is long in bytes"),
+        pytest.param("a/" + "x" * 300 + ".db", id="a long name in a folder"),
+        pytest.param("/".join(["x" * 250] * 5), id="a long path"),
+    ],
+)
 def test_a_snapshot_with_an_impossible_file_name_is_refused(name: str, tmp_path: Path) -> None:
     text = (Path(__file__).parents[3] / "plans/ha.yaml").read_text()
     file = tmp_path / "p.yaml"

@@ -52,8 +52,8 @@ def restore(plan, source=""):
         return report.base if report else fetched.snapshot.name
 
 
-def follow_refusal(plan, source=""):
-    """Return what each command of the refusal restores."""
+def require_refusal_and_follow_it(plan, source=""):
+    """Require a refusal for a missing signature, and return what each of its commands restores."""
     with pytest.raises(Refused) as refusal:
         restore(plan, source)
     assert refusal.value.reference == "snapshot-not-signed"
@@ -66,12 +66,19 @@ def add_other_tools_file(history, hours):
     return file.name
 
 
-@pytest.mark.parametrize("selector", ["latest", "latest=verified", "at=2099-01-01T00:00:00Z"])
+@pytest.mark.parametrize(
+    "selector",
+    [
+        pytest.param("latest", id="latest"),
+        pytest.param("latest=verified", id="latest verified"),
+        pytest.param("at=2099-01-01T00:00:00Z", id="a moment"),
+    ],
+)
 def test_a_newer_unsigned_snapshot_blocks_and_either_one_can_be_restored(history, selector):
     signed = history.save(3)
     unsigned = history.save(1, signed=False)
     plan = history.plan(f"{history.shelf.url}?{selector}", **history.signed)
-    assert follow_refusal(plan) == [signed.name, unsigned.name]
+    assert require_refusal_and_follow_it(plan) == [signed.name, unsigned.name]
 
 
 @pytest.mark.parametrize("selector", ["latest", "latest=verified"])
@@ -79,7 +86,7 @@ def test_a_newer_file_of_another_tool_blocks_and_either_one_can_be_restored(hist
     signed = history.save(3)
     other = add_other_tools_file(history, 1)
     plan = history.plan(f"{history.shelf.url}?{selector}", **history.signed)
-    assert follow_refusal(plan) == [signed.name, other]
+    assert require_refusal_and_follow_it(plan) == [signed.name, other]
 
 
 def test_older_unsigned_files_do_not_block(history):
@@ -107,13 +114,13 @@ def test_the_newer_log_of_an_older_unsigned_snapshot_blocks(history):
 def test_unsigned_segments_block_and_either_end_can_be_restored(history):
     base = history.save(3)
     history.ship(base, [2, 1], writes=0, signed=False)
-    assert follow_refusal(history.plan(**history.signed)) == [base.name, base.name]
+    assert require_refusal_and_follow_it(history.plan(**history.signed)) == [base.name, base.name]
 
 
 def test_a_store_without_any_signature_can_still_be_restored_with_its_log(history):
     base = history.save(3, signed=False)
     history.ship(base, [1], signed=False)
-    assert follow_refusal(history.plan(**history.signed)) == [base.name]
+    assert require_refusal_and_follow_it(history.plan(**history.signed)) == [base.name]
 
 
 def test_the_way_out_keeps_the_moment_that_was_asked_for(history):
@@ -127,7 +134,7 @@ def test_the_way_out_keeps_the_moment_that_was_asked_for(history):
 def test_a_name_alone_does_not_lift_the_requirement(history):
     unsigned = history.save(1, signed=False)
     plan = history.plan(**history.signed)
-    assert follow_refusal(plan, f"{history.shelf.url}/{unsigned.name}") == [unsigned.name]
+    assert require_refusal_and_follow_it(plan, f"{history.shelf.url}/{unsigned.name}") == [unsigned.name]
 
 
 def judge_choice(plan, source):
@@ -161,10 +168,17 @@ def test_the_end_of_a_log_is_not_named_if_there_is_no_log(history):
 def test_a_copy_of_the_store_needs_the_signature_too(history):
     unsigned = history.save(1, signed=False)
     copy = shutil.copytree(history.shelf.path, history.home / "copy")
-    assert follow_refusal(history.plan(**history.signed), str(copy)) == [unsigned.name]
+    assert require_refusal_and_follow_it(history.plan(**history.signed), str(copy)) == [unsigned.name]
 
 
-@pytest.mark.parametrize("source", ["member://freshest", "host://m1/root/etcd.db", "file:///srv/etcd.db"])
+@pytest.mark.parametrize(
+    "source",
+    [
+        pytest.param("member://freshest", id="a member"),
+        pytest.param("host://m1/root/etcd.db", id="a file on a host"),
+        pytest.param("file:///srv/etcd.db", id="a local file"),
+    ],
+)
 def test_what_is_not_in_a_store_needs_no_signature(history, source):
     plan, _ = load_with_warnings(history.plan(**history.signed), snapshot=source)
     assert plan.snapshot.source == source

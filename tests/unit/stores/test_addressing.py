@@ -44,8 +44,10 @@ def find_addresses(mock):
 @pytest.mark.parametrize("kind", ["EtcdBackup", "EtcdRestore"])
 @pytest.mark.parametrize(
     ("addressing", "address"),
-    [("path", ("localhost", "/bucket")), ("host", ("bucket.localhost", ""))],
-    ids=["path", "host"],
+    [
+        pytest.param("path", ("localhost", "/bucket"), id="path"),
+        pytest.param("host", ("bucket.localhost", ""), id="host"),
+    ],
 )
 def test_a_plan_says_where_the_bucket_is_named(mock, tmp_path, kind, addressing, address):
     plan = write_plan(tmp_path / "p.yaml", kind, "s3://bucket/p", {"endpoint": mock.endpoint, "addressing": addressing})

@@ -44,6 +44,11 @@ def put(store: LocalStore, hours: int, bundled: bool = True, cluster: str = "pro
     return upload_snapshot(store, [DATA], facts, [PUBLIC], bundle=bundle() if bundled else None)
 
 
+def prune_to_the_newest(store: LocalStore) -> None:
+    decision = pruning.decide(catalogue.read(store, NOW), "prod", RetentionCounts(1, 0, 0, 0, 0), NOW)
+    list(pruning.carry_out(store, decision))
+
+
 def test_only_the_age_key_opens_a_bundle(store: LocalStore, tmp_path: Path) -> None:
     stored = put(store, 1).bundle
     assert bundles.read(store, stored, [IDENTITY]) == replace(bundle(), name=stored.name)
@@ -66,7 +71,12 @@ def test_anyone_can_encrypt_so_the_sidecar_binds_the_bundle(store: LocalStore, t
 
 
 @pytest.mark.parametrize(
-    "file", [File("/etc/../root/x", b""), File("/etc/a b", b""), File("/etc/x", b"", 0o4755)], ids=str
+    "file",
+    [
+        pytest.param(File("/etc/../root/x", b""), id="a path with dots"),
+        pytest.param(File("/etc/a b", b""), id="a path with a space"),
+        pytest.param(File("/etc/x", b"", 0o4755), id="setuid"),
+    ],
 )
 def test_a_bundle_with_an_unsafe_file_is_refused(store: LocalStore, file: File) -> None:
     stored = bundles.write(store, "s.db", replace(bundle(), files=(file,)), [PUBLIC])
@@ -101,32 +111,50 @@ def test_a_snapshot_without_a_bundle_gets_the_nearest_of_its_cluster(store: Loca
 
 def test_a_bundle_is_pruned_with_its_snapshot_but_the_newest_one_stays(store: LocalStore, tmp_path: Path) -> None:
     old, last_bundled, newest = put(store, 3), put(store, 2), put(store, 1, bundled=False)
-    list(
-        pruning.carry_out(
-            store, pruning.decide(catalogue.read(store, NOW), "prod", RetentionCounts(1, 0, 0, 0, 0), NOW)
-        )
-    )
-    left = [
-        [file for file in tmp_path.iterdir() if file.name.startswith(one.name)] for one in (old, last_bundled, newest)
-    ]
-    assert list(map(len, left)) == [0, 3, 2]
+    prune_to_the_newest(store)
+
+    def count_files(sidecar: Sidecar) -> int:
+        return sum(file.name.startswith(sidecar.name) for file in tmp_path.iterdir())
+
+    assert count_files(old) == 0
+    assert count_files(last_bundled) == 3
+    assert count_files(newest) == 2
 
 
-FAULTS = {
-    "": {},
-    "ca.crt is not a CA that the snapshot's cluster trusts": {n: OTHERS[n] for n in ("pki/ca.crt", "pki/ca.key")},
-    "etcd/ca.key is not the key of etcd/ca.crt": {"pki/etcd/ca.key": OTHERS["pki/etcd/ca.key"]},
-    "sa.key or sa.pub is missing, or cannot be read": {"pki/sa.key": b""},
-    "the EncryptionConfiguration lacks the aesgcm key one": {"pki/keys.yaml": keys("two")},
-    "the aesgcm key one does not decrypt the snapshot's Secrets": {"pki/keys.yaml": keys(value=b"x" * 32)},
-}
-
-
-@pytest.mark.parametrize("fault", FAULTS)
-def test_a_bundle_is_compared_with_the_snapshot(fault: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("changed", "faults"),
+    [
+        pytest.param({}, (), id="the bundle fits"),
+        pytest.param(
+            {name: OTHERS[name] for name in ("pki/ca.crt", "pki/ca.key")},
+            ("ca.crt is not a CA that the snapshot's cluster trusts",),
+            id="the CA of another cluster",
+        ),
+        pytest.param(
+            {"pki/etcd/ca.key": OTHERS["pki/etcd/ca.key"]},
+            ("etcd/ca.key is not the key of etcd/ca.crt",),
+            id="the key of another CA",
+        ),
+        pytest.param(
+            {"pki/sa.key": b""}, ("sa.key or sa.pub is missing, or cannot be read",), id="an empty service account key"
+        ),
+        pytest.param(
+            {"pki/keys.yaml": keys("two")},
+            ("the EncryptionConfiguration lacks the aesgcm key one",),
+            id="a missing encryption key",
+        ),
+        pytest.param(
+            {"pki/keys.yaml": keys(value=b"x" * 32)},
+            ("the aesgcm key one does not decrypt the snapshot's Secrets",),
+            id="a wrong encryption key",
+        ),
+    ],
+)
+def test_a_bundle_is_compared_with_the_snapshot(changed: dict, faults: tuple[str, ...], tmp_path: Path) -> None:
     (file := tmp_path / "s.db").write_bytes(DATA)
-    found = fit.compare_with_snapshot(bundle(FAULTS[fault]), file, content.read(file))
-    assert (found.faults, found.unproven) == ((fault,) if fault else (), ())
+    found = fit.compare_with_snapshot(bundle(changed), file, content.read(file))
+    assert found.faults == faults
+    assert found.unproven == ()
 
 
 def put_without_keys(store: LocalStore, hours: int, complete: bool | None, changed: dict | None = None) -> Sidecar:
@@ -136,7 +164,7 @@ def put_without_keys(store: LocalStore, hours: int, complete: bool | None, chang
     return upload_snapshot(store, [DATA], facts, [PUBLIC], bundle=replace(bundle(), files=files, complete=complete))
 
 
-def verified(store: LocalStore, sidecar: Sidecar) -> dict:
+def run_verify(store: LocalStore, sidecar: Sidecar) -> dict:
     source = SnapshotRequest(f"{store.url}/{sidecar.name}", StoreLocation(store.url), None, [IDENTITY], print)
     return verify(source, print).document()
 
@@ -147,11 +175,13 @@ def test_verify_judges_the_bundle_and_the_snapshot_stays_good(store: LocalStore,
     sidecar = put_without_keys(store, 1, None) if state == "incomplete" else put(store, 1)
     if state == "damaged":
         (tmp_path / sidecar.bundle.name).write_text("x")
-    found = verified(store, sidecar)
-    assert (found["bundle"]["state"], bool(found["warnings"])) == (state, state != "complete")
+    found = run_verify(store, sidecar)
+    assert found["bundle"]["state"] == state
+    assert bool(found["warnings"]) == (state != "complete")
     assert ("keys.yaml" in str(found["bundle"]["lacks"])) == (state == "incomplete")
     (item,) = catalogue.read(store, NOW).items
-    assert (item.is_good, item.sidecar.bundle.complete) == (True, state == "complete")
+    assert item.is_good
+    assert item.sidecar.bundle.complete == (state == "complete")
     assert signed_payload(item.sidecar) == signed_payload(sidecar)
 
 
@@ -170,7 +200,7 @@ def test_verify_fails_for_a_damaged_bundle_each_time(store: LocalStore, tmp_path
 def test_a_huge_bundle_is_damaged_and_no_trouble_of_the_store(store: LocalStore, tmp_path: Path) -> None:
     sidecar = put(store, 1)
     os.truncate(tmp_path / sidecar.bundle.name, 10_000_000_000)
-    assert verified(store, sidecar)["bundle"]["state"] == "damaged"
+    assert run_verify(store, sidecar)["bundle"]["state"] == "damaged"
     (tmp_path / sidecar.bundle.name).unlink()
 
 
@@ -178,16 +208,15 @@ def test_the_last_complete_bundle_outlasts_pruning_and_completes_a_later_one(sto
     whole, _ = put(store, 9), put_without_keys(store, 2, False)
     newest = put_without_keys(store, 1, False, {"pki/sa.pub": b"newer"})
     assert bundles.find_nearest(store, replace(newest, bundle=None)) == whole.bundle
-    list(
-        pruning.carry_out(
-            store, pruning.decide(catalogue.read(store, NOW), "prod", RetentionCounts(1, 0, 0, 0, 0), NOW)
-        )
-    )
+    prune_to_the_newest(store)
     found = read_completed(store, newest, newest.bundle, [IDENTITY])
-    assert (found.content(f"{TOP}/pki/keys.yaml"), found.content(f"{TOP}/pki/sa.pub")) == (keys(), b"newer")
+    assert found.content(f"{TOP}/pki/keys.yaml") == keys()
+    assert found.content(f"{TOP}/pki/sa.pub") == b"newer"
 
 
-@pytest.mark.parametrize("size", [0, 100, 1 << 20])
+@pytest.mark.parametrize(
+    "size", [pytest.param(0, id="empty"), pytest.param(100, id="cut short"), pytest.param(1 << 20, id="too large")]
+)
 def test_the_list_names_a_bundle_of_the_wrong_size_and_does_not_count_it(
     store: LocalStore, tmp_path: Path, size: int
 ) -> None:

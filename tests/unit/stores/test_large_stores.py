@@ -47,7 +47,8 @@ def test_the_same_snapshot_is_selected_whether_or_not_all_metadata_is_read(seed)
         reference = SnapshotReference(store.url, at=moment)
         short = find(store, reference, NOW, "prod")
         long = find(store, reference, NOW, "prod", listed=whole)
-        assert (short, short.warnings) == (long, long.warnings)
+        assert short == long
+        assert short.warnings == long.warnings
 
 
 @pytest.fixture
@@ -71,10 +72,8 @@ def test_init_takes_a_bare_bucket_with_its_log(mock, monkeypatch):
     store.ship(store.put(NOW, 1), 0, NOW, 2)
     mock.files = store.files
     monkeypatch.setattr(stored_snapshot, "open_known_store", lambda *_: mock.open())
-    assert (
-        snapshot_argument.read_snapshot(snapshot_argument.parse_snapshot_argument("s3://bucket/p", str)).url
-        == "s3://bucket/p?latest"
-    )
+    argument = snapshot_argument.parse_snapshot_argument("s3://bucket/p", str)
+    assert snapshot_argument.read_snapshot(argument).url == "s3://bucket/p?latest"
 
 
 def test_a_backup_outlasts_a_store_that_is_busy_at_first(mock, monkeypatch):
@@ -88,7 +87,10 @@ def test_a_backup_outlasts_a_store_that_is_busy_at_first(mock, monkeypatch):
     assert client.call_args.args[0] == 77
 
 
-@pytest.mark.parametrize(("with_log", "option"), [(True, "latest"), (False, "latest=verified")])
+@pytest.mark.parametrize(
+    ("with_log", "option"),
+    [pytest.param(True, "latest", id="with the log"), pytest.param(False, "latest=verified", id="snapshots only")],
+)
 def test_a_time_out_keeps_the_source(tmp_path, monkeypatch, with_log, option):
     monkeypatch.setattr(catalogue, "read_newest", Mock(side_effect=TimeoutError))
     source = stored_snapshot.look_up(f"{tmp_path.as_uri()}?latest=verified", with_log=with_log)
@@ -96,7 +98,13 @@ def test_a_time_out_keeps_the_source(tmp_path, monkeypatch, with_log, option):
     assert source.damage
 
 
-@pytest.mark.parametrize("facts", [{"new_cluster": True}, {"identity": Identity(True, True, "new")}])
+@pytest.mark.parametrize(
+    "facts",
+    [
+        pytest.param({"new_cluster": True}, id="marked as a new cluster"),
+        pytest.param({"identity": Identity(True, True, "new")}, id="another identity"),
+    ],
+)
 def test_the_log_of_a_replaced_cluster_does_not_hide_the_new_one(facts):
     store = MemoryStore()
     store.ship(store.put(NOW - HOUR, 500, identity=Identity(True, True, "old")), 0, NOW, 900)

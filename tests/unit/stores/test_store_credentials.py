@@ -81,18 +81,19 @@ def program(monkeypatch, tmp_path):
     return make
 
 
-def signer(mock):
-    """The key and the region of the last request."""
-    return re.search(r"Credential=(\w+)/\d+/([\w-]+)/s3/", mock.requests[-1].headers["Authorization"]).groups()
+def parse_last_signature(mock):
+    """Return the ``key`` and the ``region`` of the last request."""
+    header = mock.requests[-1].headers["Authorization"]
+    return re.search(r"Credential=(?P<key>\w+)/\d+/(?P<region>[\w-]+)/s3/", header)
 
 
-def list_at_the_profile_s_endpoint(mock):
+def require_the_mock_s_endpoint_and_list(mock):
     place = StoreLocation("s3://bucket/p")
     assert aws.access(place, os.environ).options["endpoint"] == mock.endpoint
     ObjectStorage(place).entries()
 
 
-def failure(store):
+def require_failure_without_secret(store):
     with pytest.raises(StoreTrouble) as caught:
         store().entries()
     assert "SECRET" not in str(caught.value).replace("AWS_SECRET", "")
@@ -102,23 +103,41 @@ def failure(store):
 @pytest.mark.slow
 def test_keys_region_endpoint_and_ca_are_read_from_a_profile(secure, profile, tmp_path):
     profile(f"{KEYS}region = eu-central-1\nendpoint_url = {secure.endpoint}\nca_bundle = {tmp_path}/ca.pem\n")
-    list_at_the_profile_s_endpoint(secure)
-    assert signer(secure) == ("base", "eu-central-1")
+    require_the_mock_s_endpoint_and_list(secure)
+    signature = parse_last_signature(secure)
+    assert signature["key"] == "base"
+    assert signature["region"] == "eu-central-1"
 
 
 def test_the_endpoint_is_read_from_the_services_section_of_a_profile(mock, profile):
     profile(f"{KEYS}services = own\n[services own]\ns3 =\n  endpoint_url = {mock.endpoint}\n")
-    list_at_the_profile_s_endpoint(mock)
-    assert signer(mock) == ("base", "us-east-1")
+    require_the_mock_s_endpoint_and_list(mock)
+    signature = parse_last_signature(mock)
+    assert signature["key"] == "base"
+    assert signature["region"] == "us-east-1"
 
 
 @pytest.mark.parametrize(
     ("text", "endpoint"),
     [
-        ("[services own]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n  other = 1\n", "http://127.0.0.1:2"),
-        ("[services own]\nsqs =\n  endpoint_url = http://127.0.0.1:2\n", "http://127.0.0.1:1"),
-        ("ignore_configured_endpoint_urls = True\n[services own]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n", None),
-        ("[services other]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n", StoreTrouble),
+        pytest.param(
+            "[services own]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n  other = 1\n",
+            "http://127.0.0.1:2",
+            id="an endpoint for S3",
+        ),
+        pytest.param(
+            "[services own]\nsqs =\n  endpoint_url = http://127.0.0.1:2\n",
+            "http://127.0.0.1:1",
+            id="an endpoint for another service",
+        ),
+        pytest.param(
+            "ignore_configured_endpoint_urls = True\n[services own]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n",
+            None,
+            id="configured endpoints are ignored",
+        ),
+        pytest.param(
+            "[services other]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n", StoreTrouble, id="the section is missing"
+        ),
     ],
 )
 def test_the_services_section_applies_also_with_keys_in_the_environment(mock, tmp_path, text, endpoint):
@@ -134,7 +153,9 @@ def test_the_services_section_applies_also_with_keys_in_the_environment(mock, tm
 def test_keys_in_the_environment_win_and_leave_the_profile_s_region(mock, tmp_path):
     (tmp_path / "aws-config").write_text(f"[default]\nregion = eu-central-1\n{SSO}")
     mock.open().entries()
-    assert signer(mock) == ("dummy", "eu-central-1")
+    signature = parse_last_signature(mock)
+    assert signature["key"] == "dummy"
+    assert signature["region"] == "eu-central-1"
 
 
 def test_the_default_keys_of_the_credentials_file_are_used(mock, profile, monkeypatch, tmp_path):
@@ -142,14 +163,16 @@ def test_the_default_keys_of_the_credentials_file_are_used(mock, profile, monkey
     monkeypatch.delenv("AWS_PROFILE")
     (tmp_path / "aws-credentials").write_text(f"[default]\n{KEYS}")
     mock.open().entries()
-    assert signer(mock) == ("base", "us-east-1")
+    signature = parse_last_signature(mock)
+    assert signature["key"] == "base"
+    assert signature["region"] == "us-east-1"
 
 
 def test_a_role_is_assumed(mock, profile):
     profile(KEYS + ROLE)
     mock.refuse(lambda request: b"Action=AssumeRole" in request.body, StoreAnswer(200, ASSUMED))
     mock.open().write("a.db", [b"x"])
-    assert signer(mock)[0] == "assumed"
+    assert parse_last_signature(mock)["key"] == "assumed"
     assert mock.requests[-1].headers["x-amz-security-token"] == "token"
     assert sum(b"Action=AssumeRole" in request.body for request in mock.requests) == 1
 
@@ -159,8 +182,9 @@ def test_a_role_that_is_refused_never_falls_back_to_the_base_keys(mock, profile)
     mock.refuse(
         lambda _: True, StoreAnswer(403, f"<Response>{error(403, 'AccessDenied', 'not trusted').body}</Response>")
     )
-    caught = failure(mock.open)
-    assert (caught.reason, "not trusted" in caught.what) == ("no-credentials", True)
+    caught = require_failure_without_secret(mock.open)
+    assert caught.reason == "no-credentials"
+    assert "not trusted" in caught.what
     assert {request.path for request in mock.requests} == {"/"}
 
 
@@ -168,11 +192,11 @@ def test_a_credential_process_supplies_the_keys(mock, profile, tmp_path):
     (tmp_path / "keys").write_text(json.dumps({"Version": 1, "AccessKeyId": "printed", "SecretAccessKey": "s"}))
     profile(f"credential_process = cat {tmp_path}/keys\n")
     mock.open().entries()
-    assert signer(mock)[0] == "printed"
+    assert parse_last_signature(mock)["key"] == "printed"
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("logged_in", [True, False])
+@pytest.mark.parametrize("logged_in", [pytest.param(True, id="logged in"), pytest.param(False, id="not logged in")])
 def test_single_sign_on_works_and_a_missing_login_names_the_login_command(mock, profile, tmp_path, logged_in):
     """In a process of its own, for botocore fixes the place of the login's cache when it is imported."""
     profile(SSO)
@@ -188,15 +212,18 @@ def test_single_sign_on_works_and_a_missing_login_names_the_login_command(mock, 
     argv = [sys.executable, "-m", "runbook", "snapshot", "list", "s3://bucket/p", "--endpoint", mock.endpoint]
     done = subprocess.run(argv, capture_output=True, text=True, check=False)
     if logged_in:
-        assert (done.returncode, signer(mock)[0]) == (0, "sso")
+        assert done.returncode == 0
+        assert parse_last_signature(mock)["key"] == "sso"
     else:
-        assert (done.returncode, mock.requests) == (3, [])
+        assert done.returncode == 3
+        assert mock.requests == []
         assert "aws sso login --profile backup" in " ".join(done.stderr.split())
 
 
 def test_a_profile_from_aws_login_names_the_command_that_exports_its_keys(mock, profile):
     profile("login_session = arn:aws:iam::111122223333:user/backup\n")
-    assert "aws configure export-credentials --format env --profile backup" in failure(mock.open).do
+    trouble = require_failure_without_secret(mock.open)
+    assert "aws configure export-credentials --format env --profile backup" in trouble.do
 
 
 @pytest.mark.parametrize(
@@ -213,7 +240,7 @@ def test_a_container_s_role_comes_after_the_profile(mock, profile, monkeypatch, 
     keys = {"AccessKeyId": "container", "SecretAccessKey": "s", "Token": "t", "Expiration": "2099-01-01T00:00:00Z"}
     mock.refuse(lambda request: request.headers["Authorization"] == "dummy", StoreAnswer(200, json.dumps(keys)))
     mock.open().entries()
-    assert signer(mock)[0] == key
+    assert parse_last_signature(mock)["key"] == key
 
 
 def test_a_web_identity_needs_no_configuration_file(mock, monkeypatch, tmp_path):
@@ -225,7 +252,7 @@ def test_a_web_identity_needs_no_configuration_file(mock, monkeypatch, tmp_path)
     assumed = ASSUMED.replace("AssumeRole", "AssumeRoleWithWebIdentity")
     mock.refuse(lambda request: b"WebIdentityToken=dummy" in request.body, StoreAnswer(200, assumed))
     mock.open().entries()
-    assert signer(mock)[0] == "assumed"
+    assert parse_last_signature(mock)["key"] == "assumed"
 
 
 def test_keys_in_the_environment_need_no_botocore(mock, monkeypatch):
@@ -237,7 +264,7 @@ def test_keys_in_the_environment_need_no_botocore(mock, monkeypatch):
 def test_an_unusable_profile_matters_only_without_keys(mock, profile, monkeypatch, tmp_path, text):
     profile("")
     (tmp_path / "aws-config").write_text(text)
-    assert str(tmp_path / "aws-config") in failure(mock.open).what
+    assert str(tmp_path / "aws-config") in require_failure_without_secret(mock.open).what
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "dummy")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "dummy")
     assert mock.open().entries() == []
@@ -245,7 +272,8 @@ def test_an_unusable_profile_matters_only_without_keys(mock, profile, monkeypatc
 
 def test_the_metadata_service_is_not_asked_if_it_is_switched_off(mock, profile):
     profile("region = eu-west-1\n")
-    assert (failure(mock.open).reason, mock.requests) == ("no-credentials", [])
+    assert require_failure_without_secret(mock.open).reason == "no-credentials"
+    assert mock.requests == []
 
 
 def test_a_profile_without_keys_leaves_the_machine_s_role(mock, profile, monkeypatch):
@@ -255,7 +283,9 @@ def test_a_profile_without_keys_leaves_the_machine_s_role(mock, profile, monkeyp
     mock.refuse(lambda request: request.path.endswith("/role"), StoreAnswer(200, json.dumps(keys)))
     mock.refuse(lambda request: request.path.startswith("/latest/"), StoreAnswer(200, "role"))
     mock.open().entries()
-    assert signer(mock) == ("machine", "eu-west-1")
+    signature = parse_last_signature(mock)
+    assert signature["key"] == "machine"
+    assert signature["region"] == "eu-west-1"
 
 
 @pytest.mark.parametrize("kind", ["external_account", "impersonated_service_account"])
@@ -264,15 +294,21 @@ def test_gcloud_turns_other_credential_files_into_a_token(secure, program, monke
     monkeypatch.setenv("GOOGLE_APPLICATION_CREDENTIALS", str(tmp_path / "adc.json"))
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
     program("other", "")
-    assert kind in failure(lambda: secure.open("gs")).what
+    assert kind in require_failure_without_secret(lambda: secure.open("gs")).what
     program("gcloud", "echo 'Reauthentication failed' >&2; exit 1")
-    assert "Reauthentication failed" in failure(lambda: secure.open("gs")).what
+    assert "Reauthentication failed" in require_failure_without_secret(lambda: secure.open("gs")).what
     program("gcloud", '[ "$*" = "auth application-default print-access-token" ] && echo printed')
     secure.open("gs").entries()
     assert [request.headers["Authorization"] for request in secure.requests] == ["Bearer printed"]
 
 
-@pytest.mark.parametrize("secret", ["AccountKey=ZHVtbXk=", "SharedAccessSignature=sv=1&sig=signed"])
+@pytest.mark.parametrize(
+    "secret",
+    [
+        pytest.param("AccountKey=ZHVtbXk=", id="an account key"),
+        pytest.param("SharedAccessSignature=sv=1&sig=signed", id="a shared access signature"),
+    ],
+)
 def test_an_azure_connection_string_supplies_the_account_and_endpoint(mock, monkeypatch, secret):
     monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_NAME")
     monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_KEY")
@@ -292,20 +328,20 @@ def test_a_connection_string_sets_the_cloud_but_yields_to_account_variables():
 
 
 def test_az_login_is_used_unless_the_machine_has_an_identity(mock, program, monkeypatch, tmp_path):
-    def uses_az():
+    def is_az_used():
         return azure.access(mock.place("az"), os.environ).options.get("use_azure_cli", False)
 
     token = {"accessToken": "printed", "expiresOn": "2099-01-01 00:00:00.000000", "tokenType": "Bearer"}
     program("az", f"echo '{json.dumps(token)}'")
     monkeypatch.setattr(azure, "ASSET_TAG", tmp_path / "tag")
     monkeypatch.delenv("AZURE_MSI_ENDPOINT")
-    assert not uses_az()
+    assert not is_az_used()
     monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_KEY")
     (tmp_path / "tag").write_text("7783-7084-3265-9085-8269-3286-77\n")
-    assert not uses_az()
+    assert not is_az_used()
     (tmp_path / "tag").unlink()
-    assert uses_az()
+    assert is_az_used()
     mock.open("az").entries()
     assert mock.requests[-1].headers["Authorization"] == "Bearer printed"
     program("az", "echo 'Please run az login' >&2; exit 1")
-    assert "Please run az login" in failure(lambda: mock.open("az")).what
+    assert "Please run az login" in require_failure_without_secret(lambda: mock.open("az")).what

@@ -29,43 +29,53 @@ def mock(monkeypatch, tmp_path):
         yield store
 
 
-def written(mock, size, scheme="s3"):
+def write_random_bytes(mock, size, scheme="s3"):
     data = os.urandom(size)
     mock.open(scheme).write("a.db", (data[at : at + 512] for at in range(0, size, 512)))
     return data
 
 
-def shipped(mock, scheme="s3"):
+def upload_good_snapshot(mock, scheme="s3"):
     return upload_snapshot(mock.open(scheme), [GOOD], SnapshotMetadata("prod", NOW, 7))
 
 
-def completes(request):
+def is_completion(request):
     return request.method == "POST" and "uploadId" in request.query
 
 
-@pytest.mark.parametrize("form", ["{}", 'W/"{}"', "&quot;{}&quot;", "", '"{}-2"', "unrelated"])
+@pytest.mark.parametrize(
+    "form",
+    [
+        pytest.param("{}", id="bare"),
+        pytest.param('W/"{}"', id="weak"),
+        pytest.param("&quot;{}&quot;", id="escaped quotes"),
+        pytest.param("", id="empty"),
+        pytest.param('"{}-2"', id="with a count of parts"),
+        pytest.param("unrelated", id="unrelated"),
+    ],
+)
 def test_an_upload_is_read_back_only_if_its_etag_cannot_be_compared(mock, form):
-    def rule(request):
-        if completes(request):
+    def answer_with_etag(request):
+        if is_completion(request):
             mock.usual(request)
             return StoreAnswer(200, f"<Result><ETag>{form.format(tag(mock.files[request.name]))}</ETag></Result>")
         return None
 
-    mock.rules.append(rule)
-    data = written(mock, 3 * PART)
+    mock.rules.append(answer_with_etag)
+    data = write_random_bytes(mock, 3 * PART)
     assert mock.files == {"a.db": data}
     read_back = [request.method for request in mock.requests][-1] == "GET"
     assert read_back == (form in ('"{}-2"', "unrelated"))
 
 
 def test_another_writer_s_object_of_the_same_size_is_noticed(mock):
-    def rule(request):
+    def replace_the_object(request):
         if request.method == "HEAD":
             mock.files[request.name] = bytes(3 * PART)
 
-    mock.rules.append(rule)
+    mock.rules.append(replace_the_object)
     with pytest.raises(AlreadyThere):
-        written(mock, 3 * PART)
+        write_random_bytes(mock, 3 * PART)
     assert mock.files == {"a.db": bytes(3 * PART)}
 
 
@@ -73,28 +83,36 @@ def test_another_writer_s_object_of_the_same_size_is_noticed(mock):
 @pytest.mark.parametrize(
     "refusal",
     [
-        error(400, "InvalidRequest", "Content-MD5 OR x-amz-checksum- HTTP header is required with Object Lock"),
-        error(400, "MissingContentMD5"),
+        pytest.param(
+            error(400, "InvalidRequest", "Content-MD5 OR x-amz-checksum- HTTP header is required with Object Lock"),
+            id="a general error code",
+        ),
+        pytest.param(error(400, "MissingContentMD5"), id="a specific error code"),
     ],
 )
 def test_a_bucket_with_object_lock_gets_checksums(mock, size, refusal):
-    def unsummed(request):
+    def is_put_without_checksum(request):
         right = base64.b64encode(hashlib.sha256(request.body).digest()).decode()
         return request.method == "PUT" and request.headers["x-amz-checksum-sha256"] != right
 
-    mock.refuse(unsummed, refusal)
-    data = written(mock, size)
+    mock.refuse(is_put_without_checksum, refusal)
+    data = write_random_bytes(mock, size)
     assert mock.files == {"a.db": data}
 
 
 @SIZES
 def test_a_server_that_asks_for_no_checksum_gets_none(mock, size):
-    written(mock, size)
+    write_random_bytes(mock, size)
     assert not [key for request in mock.requests for key in request.headers if "checksum" in key]
 
 
 @pytest.mark.parametrize(
-    "endpoint", ["", "https://s3.eu-west-1.amazonaws.com", "https://s3.cn-north-1.amazonaws.com.cn/"]
+    "endpoint",
+    [
+        pytest.param("", id="the default endpoint"),
+        pytest.param("https://s3.eu-west-1.amazonaws.com", id="a regional endpoint"),
+        pytest.param("https://s3.cn-north-1.amazonaws.com.cn/", id="an endpoint in China"),
+    ],
 )
 def test_amazon_always_gets_checksums(mock, endpoint):
     assert aws.access(StoreLocation("s3://bucket", endpoint), os.environ).options["checksum_algorithm"] == "SHA256"
@@ -103,22 +121,29 @@ def test_amazon_always_gets_checksums(mock, endpoint):
 def test_an_upload_is_never_begun_again_without_its_first_pieces(mock):
     mock.refuse(lambda request: request.query.get("partNumber") == "30", error(400, "MissingContentMD5"), times=1)
     with pytest.raises(StoreTrouble) as caught:
-        written(mock, 40 * PART)
-    assert (caught.value.reason, mock.files) == ("checksum", {})
+        write_random_bytes(mock, 40 * PART)
+    assert caught.value.reason == "checksum"
+    assert mock.files == {}
 
 
 @pytest.mark.parametrize(
     "refusal",
     [
-        error(501, "NotImplemented", "A header you provided implies functionality that is not implemented"),
-        StoreAnswer(501),
-        error(400, "NotImplemented"),
-        error(400, "InvalidArgument", "Unsupported header 'If-None-Match' received for this API call."),
+        pytest.param(
+            error(501, "NotImplemented", "A header you provided implies functionality that is not implemented"),
+            id="not implemented",
+        ),
+        pytest.param(StoreAnswer(501), id="a bare status"),
+        pytest.param(error(400, "NotImplemented"), id="not implemented as a bad request"),
+        pytest.param(
+            error(400, "InvalidArgument", "Unsupported header 'If-None-Match' received for this API call."),
+            id="an unsupported header",
+        ),
     ],
 )
 def test_a_store_without_conditional_writes_is_asked_once(mock, refusal):
     mock.refuse(lambda request: "If-None-Match" in request.headers, refusal)
-    made = shipped(mock)
+    made = upload_good_snapshot(mock)
     assert sorted(mock.files) == [made.name, made.name + SUFFIX]
     assert sum("If-None-Match" in request.headers for request in mock.requests) == 1
     with pytest.raises(AlreadyThere):
@@ -127,7 +152,7 @@ def test_a_store_without_conditional_writes_is_asked_once(mock, refusal):
 
 def test_conditional_writes_can_be_switched_off(mock, monkeypatch):
     monkeypatch.setenv("AWS_CONDITIONAL_PUT", "disabled")
-    data = written(mock, 100)
+    data = write_random_bytes(mock, 100)
     assert mock.files == {"a.db": data}
     assert not any("If-None-Match" in request.headers for request in mock.requests)
 
@@ -137,35 +162,34 @@ def test_conditional_writes_can_be_switched_off(mock, monkeypatch):
 @pytest.mark.parametrize(
     "fault",
     [
-        RESET,
-        error(500, "InternalError"),
-        StoreAnswer(429),
-        error(400, "RequestTimeout"),
-        error(409, "ConditionalRequestConflict"),
-        error(499, "ClientDisconnected"),
+        pytest.param(RESET, id="reset"),
+        pytest.param(error(500, "InternalError"), id="internal error"),
+        pytest.param(StoreAnswer(429), id="too many requests"),
+        pytest.param(error(400, "RequestTimeout"), id="timeout"),
+        pytest.param(error(409, "ConditionalRequestConflict"), id="conflict"),
+        pytest.param(error(499, "ClientDisconnected"), id="client disconnected"),
     ],
-    ids=lambda answer: str(answer.status),
 )
 def test_a_small_write_is_repeated(mock, scheme, fault, done):
     mock.refuse(lambda request: request.method == "PUT", fault, times=1, done=done)
-    data = written(mock, 100, scheme)
+    data = write_random_bytes(mock, 100, scheme)
     assert mock.files == {"a.db": data}
 
 
 def test_a_repeated_write_does_not_claim_another_writer_s_object(mock):
-    def overtaken(request):
+    def let_another_writer_overtake(request):
         return request.method == "PUT" and mock.files.setdefault("a.db", bytes(100))
 
-    mock.refuse(overtaken, RESET, times=1)
+    mock.refuse(let_another_writer_overtake, RESET, times=1)
     with pytest.raises(AlreadyThere):
-        written(mock, 100)
+        write_random_bytes(mock, 100)
     assert mock.files == {"a.db": bytes(100)}
 
 
 @pytest.mark.parametrize("fault", [RESET, error(500, "InternalError")], ids=["reset", "500"])
 def test_an_upload_succeeds_although_the_answer_to_its_last_request_is_lost(mock, fault):
-    mock.refuse(completes, fault, times=1, done=True)
-    data = written(mock, 3 * PART)
+    mock.refuse(is_completion, fault, times=1, done=True)
+    data = write_random_bytes(mock, 3 * PART)
     assert mock.files == {"a.db": data}
 
 
@@ -177,18 +201,18 @@ def test_no_failing_request_deletes_an_uploaded_snapshot(mock, monkeypatch, numb
     disable_retries(monkeypatch)
     later = []
 
-    def failing(request):
+    def is_failing(request):
         if mock.files:
             later.append(request)
         return len(later) >= number and request.method != "DELETE"
 
-    mock.refuse(failing, fault, times=-1 if lasting else 1, done=done)
+    mock.refuse(is_failing, fault, times=-1 if lasting else 1, done=done)
     if lasting and number < 5:
         with pytest.raises(StoreTrouble) as caught:
-            shipped(mock)
+            upload_good_snapshot(mock)
         assert min(mock.files) in caught.value.what
     else:
-        made = shipped(mock)
+        made = upload_good_snapshot(mock)
         mock.rules.clear()
         assert catalogue.read(mock.open(), NOW).newest().name == made.name
     assert len(later) >= number
@@ -199,28 +223,73 @@ def test_no_failing_request_deletes_an_uploaded_snapshot(mock, monkeypatch, numb
 def test_a_snapshot_that_the_list_lacks_stays_with_its_sidecar(mock):
     mock.refuse(lambda request: not request.name, StoreAnswer(200, "<ListBucketResult></ListBucketResult>"))
     with pytest.raises(StoreTrouble):
-        shipped(mock)
+        upload_good_snapshot(mock)
     assert len(mock.files) == 2
 
 
 @pytest.mark.parametrize(
     ("scheme", "answer", "reason", "shown"),
     [
-        ("s3", error(400, "InvalidRequest", "Ask &quot;ops&quot;"), "", 'InvalidRequest: Ask "ops"'),
-        (
+        pytest.param(
+            "s3",
+            error(400, "InvalidRequest", "Ask &quot;ops&quot;"),
+            "",
+            'InvalidRequest: Ask "ops"',
+            id="escaped quotes",
+        ),
+        pytest.param(
             "s3",
             error(403, "AccessDenied", "no credential policy allows it"),
             "denied",
             "no credential policy allows it",
+            id="denied by a policy",
         ),
-        ("s3", error(403, "InvalidObjectState", "wrong storage class"), "archived", "wrong storage class"),
-        ("s3", error(400, "KMS.DisabledException", "key/1 is disabled"), "kms-key", "key/1 is disabled"),
-        ("s3", error(403, "QuotaExceeded", "1\n  TiB\x1b[2J"), "full", "1 TiB"),
-        ("s3", StoreAnswer(413, "<html><h1>Too large for nginx</h1></html>"), "", "Too large for nginx"),
-        ("s3", error(400, "Bad", "see https://host/a?sig=hidden " + "x " * 500), "", "see …"),
-        ("gs", error(403, "UserProjectAccountProblem", "Billing is off."), "denied", "Billing is off"),
-        ("az", error(409, "BlobArchived", "Archived.\nRequestId:1\nTime:2"), "archived", "(BlobArchived: Archived)"),
-        ("az", error(409, "LeaseIdMissing", "There is a lease"), "", "There is a lease"),
+        pytest.param(
+            "s3",
+            error(403, "InvalidObjectState", "wrong storage class"),
+            "archived",
+            "wrong storage class",
+            id="archived in S3",
+        ),
+        pytest.param(
+            "s3",
+            error(400, "KMS.DisabledException", "key/1 is disabled"),
+            "kms-key",
+            "key/1 is disabled",
+            id="a disabled KMS key",
+        ),
+        pytest.param("s3", error(403, "QuotaExceeded", "1\n  TiB\x1b[2J"), "full", "1 TiB", id="control characters"),
+        pytest.param(
+            "s3",
+            StoreAnswer(413, "<html><h1>Too large for nginx</h1></html>"),
+            "",
+            "Too large for nginx",
+            id="an HTML page of a proxy",
+        ),
+        pytest.param(
+            "s3",
+            error(400, "Bad", "see https://host/a?sig=hidden " + "x " * 500),
+            "",
+            "see …",
+            id="a long message with a signed URL",
+        ),
+        pytest.param(
+            "gs",
+            error(403, "UserProjectAccountProblem", "Billing is off."),
+            "denied",
+            "Billing is off",
+            id="billing is off in Google Cloud",
+        ),
+        pytest.param(
+            "az",
+            error(409, "BlobArchived", "Archived.\nRequestId:1\nTime:2"),
+            "archived",
+            "(BlobArchived: Archived)",
+            id="archived in Azure",
+        ),
+        pytest.param(
+            "az", error(409, "LeaseIdMissing", "There is a lease"), "", "There is a lease", id="a lease in Azure"
+        ),
     ],
 )
 def test_the_server_s_own_message_is_shown(mock, scheme, answer, reason, shown):
@@ -238,10 +307,13 @@ def test_the_server_s_own_message_is_shown(mock, scheme, answer, reason, shown):
 @pytest.mark.parametrize(
     ("scheme", "answer"),
     [
-        ("s3", error(403, "RequestTimeTooSkewed")),
-        ("az", error(403, "AuthenticationFailed", "Request date header too old: 'Thu, 09 Apr 2026 14:00:00 GMT'")),
+        pytest.param("s3", error(403, "RequestTimeTooSkewed"), id="S3"),
+        pytest.param(
+            "az",
+            error(403, "AuthenticationFailed", "Request date header too old: 'Thu, 09 Apr 2026 14:00:00 GMT'"),
+            id="Azure",
+        ),
     ],
-    ids=["S3", "Azure"],
 )
 def test_a_wrong_clock_is_not_called_a_missing_permission(mock, scheme, answer):
     mock.refuse(lambda _: True, answer)
