@@ -28,56 +28,87 @@ USAGE = ["Usage:", "  etcd [OPTIONS]", *(f"    --flag-{i} a flag" for i in range
 @pytest.mark.parametrize(
     ("log", "told"),
     [
-        ([], []),
-        (["one", "", "two", "three", "four"], ["two", "three", "four"]),
-        ([INFO, FATAL, INFO], ["fatal: discovery failed: cannot access it"]),
-        (
+        pytest.param([], [], id="an empty log"),
+        pytest.param(["one", "", "two", "three", "four"], ["two", "three", "four"], id="the last lines of plain text"),
+        pytest.param([INFO, FATAL, INFO], ["fatal: discovery failed: cannot access it"], id="a fatal line"),
+        pytest.param(
             [ERROR, FATAL, INFO],
             ["fatal: discovery failed: cannot access it", "error: setting up serving failed: bind: in use"],
+            id="fatal before error",
         ),
-        ([INFO, WARN], ["warn: failed to verify flags: --x is bad"]),
-        ([WARN, ERROR, INFO], ["error: setting up serving failed: bind: in use"]),
-        ([INFO, PANIC, "", *TRACE], [PANIC]),
-        ([INFO, ERROR, *[PANIC] * 5, *TRACE], [PANIC, "error: setting up serving failed: bind: in use"]),
-        (["flag provided but not defined: -no-such", *USAGE], ["flag provided but not defined: -no-such"]),
-        (["Error: unknown flag: --no-such", *USAGE], ["Error: unknown flag: --no-such"]),
-        (["I0409 14:00:00.1 x.go:1] up", "F0409 14:00:01.0 x.go:2] no etcd"], ["F0409 14:00:01.0 x.go:2] no etcd"]),
-        (
+        pytest.param([INFO, WARN], ["warn: failed to verify flags: --x is bad"], id="a warning alone"),
+        pytest.param(
+            [WARN, ERROR, INFO], ["error: setting up serving failed: bind: in use"], id="an error hides a warning"
+        ),
+        pytest.param([INFO, PANIC, "", *TRACE], [PANIC], id="a panic without its trace"),
+        pytest.param(
+            [INFO, ERROR, *[PANIC] * 5, *TRACE],
+            [PANIC, "error: setting up serving failed: bind: in use"],
+            id="a repeated panic before an error",
+        ),
+        pytest.param(
+            ["flag provided but not defined: -no-such", *USAGE],
+            ["flag provided but not defined: -no-such"],
+            id="an unknown flag of etcd",
+        ),
+        pytest.param(
+            ["Error: unknown flag: --no-such", *USAGE],
+            ["Error: unknown flag: --no-such"],
+            id="an unknown flag of Kubernetes",
+        ),
+        pytest.param(
+            ["I0409 14:00:00.1 x.go:1] up", "F0409 14:00:01.0 x.go:2] no etcd"],
+            ["F0409 14:00:01.0 x.go:2] no etcd"],
+            id="a fatal line of klog",
+        ),
+        pytest.param(
             [f"E0409 14:00:0{i}.0 x.go:2] no {i}" for i in range(9)],
             [f"E0409 14:00:0{i}.0 x.go:2] no {i}" for i in (6, 7, 8)],
+            id="the last errors of klog",
         ),
-        (['{"level":"fatal", torn'], ['{"level":"fatal", torn']),
-        (['{"level":"panic","msg":"no","cluster":7,"who":["a"]}'], ["panic: no (cluster 7, who ['a'])"]),
+        pytest.param(['{"level":"fatal", torn'], ['{"level":"fatal", torn'], id="torn JSON"),
+        pytest.param(
+            ['{"level":"panic","msg":"no","cluster":7,"who":["a"]}'],
+            ["panic: no (cluster 7, who ['a'])"],
+            id="further fields of a JSON line",
+        ),
     ],
 )
 def test_the_most_telling_lines_come_first(log: list[str], told: list[str]) -> None:
     assert find_reasons(log) == told
 
 
-def inspect(code: int = 2, attempt: int = 4, **more: object) -> str:
+def print_inspection(code: int = 2, attempt: int = 4, **more: object) -> str:
     return json.dumps({"status": {"exitCode": code, "metadata": {"attempt": attempt}, **more}, "info": {"pid": 0}})
+
+
+def print_last_words(*, inspection: str, log: str) -> str:
+    return f"{inspection}\n----\n{log}"
+
+
+def print_kept_log(*lines: str) -> str:
+    return "\n---- kept\n" + "".join(f"{line}\n" for line in lines)
 
 
 @pytest.mark.parametrize(
     "about",
     [
-        inspect(reason="Error", message=""),
-        inspect(137, 1, reason="OOMKilled"),
-        f"[{inspect(1, 0)}]",
-        inspect(128, 3, reason="StartError", message="no such file"),
-        "",
-        '{"status": {}}',
+        pytest.param(print_inspection(reason="Error", message=""), id="error"),
+        pytest.param(print_inspection(137, 1, reason="OOMKilled"), id="killed"),
+        pytest.param(f"[{print_inspection(1, 0)}]", id="first start"),
+        pytest.param(print_inspection(128, 3, reason="StartError", message="no such file"), id="not started"),
+        pytest.param("", id="nothing"),
+        pytest.param('{"status": {}}', id="no code"),
     ],
-    ids=["error", "killed", "first start", "not started", "nothing", "no code"],
 )
 def test_the_last_exit_of_a_container_is_described_with_its_log_line(about: str) -> None:
-    said = describe_last_exit("etcd", f"{about}\n----\n{PANIC}\n")
+    said = describe_last_exit("etcd", print_last_words(inspection=about, log=f"{PANIC}\n"))
     assert said.endswith(f": {PANIC}")
     golden(said)
 
 
 def test_an_empty_log_is_told() -> None:
-    golden(describe_last_exit("etcd", f"{inspect()}\n----\n"))
+    golden(describe_last_exit("etcd", print_last_words(inspection=print_inspection(), log="")))
 
 
 ENDPOINTS = (
@@ -90,22 +121,21 @@ GONE = 'time="2026-04-09T14:00:00Z" level=fatal msg="failed to try resolving sym
 @pytest.mark.parametrize(
     "log",
     [
-        [ENDPOINTS],
-        [ENDPOINTS, INFO],
-        [ENDPOINTS, GONE],
+        pytest.param([ENDPOINTS], id="empty"),
+        pytest.param([ENDPOINTS, INFO], id="one line"),
+        pytest.param([ENDPOINTS, GONE], id="gone"),
     ],
-    ids=["empty", "one line", "gone"],
 )
 def test_what_crictl_says_of_itself_is_no_word_of_the_containers(log: list[str]) -> None:
     """Without an /etc/crictl.yaml, which kubeadm writes none of, it warns before each answer."""
-    golden(describe_last_exit("etcd", f"{inspect()}\n----\n" + "\n".join(log)))
+    golden(describe_last_exit("etcd", print_last_words(inspection=print_inspection(), log="\n".join(log))))
 
 
 def test_nothing_secret_is_told_of_the_log_or_of_the_environment() -> None:
     key = "-----BEGIN RSA PRIVATE KEY-----\nMIIEowIBAAKCAQEA\n-----END RSA PRIVATE KEY-----"
     log = f"panic: https://me:swordfish@10.0.1.10 said no\nerror: password=swordfish\n{key}\n{key}"
-    about = json.dumps({**json.loads(inspect(reason="x password: swordfish")), "env": ["TOKEN=swordfish"]})
-    said = describe_last_exit("etcd", f"{about}\n----\n{log}")
+    about = json.dumps({**json.loads(print_inspection(reason="x password: swordfish")), "env": ["TOKEN=swordfish"]})
+    said = describe_last_exit("etcd", print_last_words(inspection=about, log=log))
     assert "swordfish" not in said
     assert "MIIE" not in said
     assert "panic: https://me:•••@10.0.1.10 said no" in said
@@ -113,7 +143,7 @@ def test_nothing_secret_is_told_of_the_log_or_of_the_environment() -> None:
 
 @given(st.text(), st.lists(st.text()))
 def test_the_description_of_an_exit_is_always_one_short_printable_line(about: str, log: list[str]) -> None:
-    said = describe_last_exit("etcd", f"{about}\n----\n" + "\n".join([*log, "x" * 9999]))
+    said = describe_last_exit("etcd", print_last_words(inspection=about, log="\n".join([*log, "x" * 9999])))
     assert said.isprintable()
     assert len(said) < (MAX_LINES + 2) * (MAX_LINE_LENGTH + 20) + 200
 
@@ -128,7 +158,7 @@ esac
 """
 
 
-@pytest.mark.parametrize("there", [True, False])
+@pytest.mark.parametrize("there", [pytest.param(True, id="with crictl"), pytest.param(False, id="without crictl")])
 def test_only_the_newest_container_is_inspected_and_its_log_is_bounded(tmp_path: Path, there: bool) -> None:
     if there:
         (tmp_path / "crictl").write_text(CRICTL)
@@ -150,31 +180,31 @@ def test_only_the_newest_container_is_inspected_and_its_log_is_bounded(tmp_path:
     assert [line.split()[-1] for line in (tmp_path / "log").read_text().splitlines()][1:] == ["new", "new"]
 
 
-FATAL = '{"level":"fatal","msg":"discovery failed","error":"password=swordfish"}'
+FATAL_WITH_SECRET = '{"level":"fatal","msg":"discovery failed","error":"password=swordfish"}'
+EXITED = '{"status": {"exitCode": 1}}'
 
 
 @pytest.mark.parametrize(
     ("said", "told"),
     [
-        ("", True),
-        ('{"status": {"exitCode": 1}}\n----\ntime="now" level=fatal msg="no such file"\n', True),
-        ('{"status": {"exitCode": 1}}\n----\npanic: of now\n', False),
+        pytest.param("", True, id="no container"),
+        pytest.param(
+            print_last_words(inspection=EXITED, log='time="now" level=fatal msg="no such file"\n'),
+            True,
+            id="a container without a log",
+        ),
+        pytest.param(print_last_words(inspection=EXITED, log="panic: of now\n"), False, id="a container with its log"),
     ],
-    ids=["no container", "a container without a log", "a container with its log"],
 )
 def test_the_log_that_was_kept_is_told_where_there_is_no_other(said: str, told: bool) -> None:
-    found = describe_last_exit("etcd", f"{said}\n---- kept\n{FATAL}\n")
+    found = describe_last_exit("etcd", said + print_kept_log(FATAL_WITH_SECRET))
     assert ("discovery failed" in found) == told
     assert "swordfish" not in found
 
 
 def test_a_kept_log_without_a_fatal_error_is_not_reported() -> None:
-    assert (
-        describe_last_exit(
-            "etcd", '\n---- kept\n{"level":"info","msg":"ready"}\nE0409 14:03:00.000000 1 a.go:1] "a hiccup"\n'
-        )
-        == ""
-    )
+    output = print_kept_log('{"level":"info","msg":"ready"}', 'E0409 14:03:00.000000 1 a.go:1] "a hiccup"')
+    assert describe_last_exit("etcd", output) == ""
 
 
 def test_the_newest_kept_log_is_read(tmp_path: Path) -> None:

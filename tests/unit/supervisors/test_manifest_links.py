@@ -30,10 +30,14 @@ class Host:
     def start(self):
         self.run(pod_scripts.START, "run-1", "", "", "etcd")
         self.run(pod_scripts.IN_PLACE, "etcd.yaml")
-        assert list(self.manifests.iterdir()) == [self.manifest]
 
 
-@pytest.fixture(params=["{root}/srv/etcd.yaml", "../srv/etcd.yaml"])
+@pytest.fixture(
+    params=[
+        pytest.param("{root}/srv/etcd.yaml", id="an absolute link"),
+        pytest.param("../srv/etcd.yaml", id="a relative link"),
+    ]
+)
 def host(request, tmp_path):
     return Host(tmp_path, request.param)
 
@@ -48,13 +52,15 @@ def test_a_link_returns_as_a_link_also_after_an_interrupted_attempt(host, left):
     elif left == "file":
         (host.manifests / ".etcd.yaml.run-1").write_text("sa")
     host.start()
+    assert list(host.manifests.iterdir()) == [host.manifest]
     assert os.readlink(host.manifest) == host.target
     assert host.run(REPLACED_LINKS_SCRIPT, "etcd.yaml") == ""
     host.run(pod_scripts.UNSAVE, "etcd.yaml")
-    assert (list(host.saved.iterdir()), host.managed.read_text()) == ([], "saved")
+    assert list(host.saved.iterdir()) == []
+    assert host.managed.read_text() == "saved"
 
 
-@pytest.mark.parametrize("now", ["changed", None])
+@pytest.mark.parametrize("now", [pytest.param("changed", id="changed"), pytest.param(None, id="deleted")])
 def test_if_the_target_differs_the_saved_content_returns_and_is_reported(host, now):
     host.manifest.unlink()
     (host.manifests / ".etcd.yaml.run-1").symlink_to(host.target)
@@ -62,7 +68,9 @@ def test_if_the_target_differs_the_saved_content_returns_and_is_reported(host, n
     if now:
         host.managed.write_text(now)
     host.start()
-    assert (host.manifest.is_symlink(), host.manifest.read_text()) == (False, "saved")
+    assert list(host.manifests.iterdir()) == [host.manifest]
+    assert not host.manifest.is_symlink()
+    assert host.manifest.read_text() == "saved"
     assert (host.managed.read_text() if host.managed.exists() else None) == now
     assert host.run(REPLACED_LINKS_SCRIPT, "etcd.yaml") == f"etcd.yaml/{host.target}\n"
 
@@ -74,7 +82,9 @@ def test_an_accepted_manifest_that_is_a_link_is_put_back_as_a_link(host):
     host.run(pod_scripts.ACCEPT, hashlib.sha256(b"other").hexdigest(), "etcd.yaml")
     host.manifest.unlink()
     host.start()
-    assert (host.manifest.readlink(), host.managed.read_text()) == (other, "saved")
+    assert list(host.manifests.iterdir()) == [host.manifest]
+    assert host.manifest.readlink() == other
+    assert host.managed.read_text() == "saved"
 
 
 def test_a_manifest_keeps_its_mode_but_not_the_label_of_its_copy(host):
@@ -89,5 +99,6 @@ def test_a_manifest_keeps_its_mode_but_not_the_label_of_its_copy(host):
         except AttributeError, OSError:
             pytest.skip("needs extended attributes")
     host.start()
+    assert list(host.manifests.iterdir()) == [host.manifest]
     assert "user.label" not in os.listxattr(host.manifest)
     assert host.manifest.stat().st_mode & 0o777 == 0o640

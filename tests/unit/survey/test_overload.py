@@ -24,9 +24,16 @@ from tests.support.survey_cases import DIRECTORY, facts_of
 
 ENDED = Result(124, seconds=15, timeout_text="the command timed out after 15 s")
 GAVE_UP = Result(1, err="context deadline exceeded", seconds=4.2)
-BUSY = "cores 2\nload 1.0\ncpu 96.5\n"
-IDLE = "cores 2\nload 1.0\ncpu 3.0\nmemory 0.00\nio 0.00\n"
 REQUESTS = [Command((name,), 15, changes=False, parallel=True) for name in ("etcdctl", "kubectl")]
+
+
+def print_load(*, cores, average, **pressures):
+    figures = {"cores": cores, "load": average, **pressures}
+    return "".join(f"{name} {figure}\n" for name, figure in figures.items())
+
+
+BUSY = print_load(cores=2, average=1.0, cpu=96.5)
+IDLE = print_load(cores=2, average=1.0, cpu=3.0, memory=0.0, io=0.0)
 
 
 class SlowHost:
@@ -67,7 +74,9 @@ def test_requests_that_timed_out_are_retried_one_at_a_time_and_so_are_later_ones
     assert facts.overload.lasting_timeouts == ()
 
 
-@pytest.mark.parametrize(("load", "is_parallel"), [(BUSY, False), (IDLE, True)])
+@pytest.mark.parametrize(
+    ("load", "is_parallel"), [pytest.param(BUSY, False, id="busy"), pytest.param(IDLE, True, id="idle")]
+)
 def test_the_checks_also_retry_one_at_a_time_on_an_overloaded_host(load, is_parallel):
     check = Mock(host_commands=lambda _: REQUESTS)
     host = SlowHost(load, together=ENDED, alone=Result(0))
@@ -86,8 +95,12 @@ def test_a_timeout_that_lasts_is_noted_as_the_other_facts_quote_it():
 
 @pytest.mark.parametrize(
     ("load", "answer", "reads_load"),
-    [(BUSY, Result(0), False), (BUSY, GAVE_UP, False), (IDLE, ENDED, True), ("", ENDED, True)],
-    ids=["busy but in time", "busy beside a dead server", "idle", "unknown load"],
+    [
+        pytest.param(BUSY, Result(0), False, id="busy but in time"),
+        pytest.param(BUSY, GAVE_UP, False, id="busy beside a dead server"),
+        pytest.param(IDLE, ENDED, True, id="idle"),
+        pytest.param("", ENDED, True, id="unknown load"),
+    ],
 )
 def test_an_overload_needs_both_a_high_load_and_a_command_that_the_host_had_to_end(load, answer, reads_load):
     host = SlowHost(load, together=answer, alone=Result(0))
@@ -123,10 +136,10 @@ def test_an_overload_hides_no_other_cause_and_rules_out_no_recovery_option(path)
 
 
 def test_a_slow_host_does_not_speak_for_the_cluster_although_its_late_answer_has_the_highest_revision():
-    def host(name, revision, seconds):
+    def build_host(name, revision, seconds):
         member = MemberState(Mock(cluster_id="a", revision=revision), answer=Result(0, seconds=seconds))
         return SimpleNamespace(name=name, member=member, api=ApiState(ready=True), overload=None)
 
-    hosts = [host("m1", 100, 0.3), host("m2", 190, 9.0), host("m3", 101, 0.6)]
+    hosts = [build_host("m1", 100, 0.3), build_host("m2", 190, 9.0), build_host("m3", 101, 0.6)]
     visits = [Mock(known=Mock(hosts=hosts), target=facts) for facts in hosts]
     assert [speaks_for_cluster(visit) for visit in visits] == [False, False, True]

@@ -22,7 +22,9 @@ def triage_with_crashes_on(*names):
     return replay(replace(facts, hosts=tuple(hosts), not_checked=tuple(gaps), etcd=etcd), Path("facts.json"))
 
 
-@pytest.mark.parametrize("names", [["m2"], ["m1", "m2", "m3"]])
+@pytest.mark.parametrize(
+    "names", [pytest.param(["m2"], id="one host"), pytest.param(["m1", "m2", "m3"], id="every host")]
+)
 def test_the_verdict_names_the_crash_and_no_fault_of_etcd(names):
     result = triage_with_crashes_on(*names)
     assert result.situation.faults == []
