@@ -49,11 +49,11 @@ def test_two_snapshots_differ_in_the_updated_objects(bench: Bench) -> None:
 def test_who_goes_first_rotates_and_the_median_counts() -> None:
     order, seconds = [], iter([1, 10, 20, 9, 2, 30])
 
-    def way(name: str) -> Cost:
+    def measure(name: str) -> Cost:
         order.append(name)
         return Cost(next(seconds), 0)
 
-    costs = take_turns(Trial({name: partial(way, name) for name in "ab"}), 3)
+    costs = take_turns(Trial({name: partial(measure, name) for name in "ab"}), 3)
     assert "".join(order) == "abbaab"
     assert costs == {"a": Cost(2, 0), "b": Cost(20, 0)}
 

@@ -21,7 +21,10 @@ def test_the_source_archive_is_repacked_with_one_time_and_one_owner(tmp_path):
     dist.same_times(tmp_path / "source.tar.gz", 1000)
     with tarfile.open(tmp_path / "source.tar.gz") as archive:
         (entry,) = archive.getmembers()
-        assert (entry.mtime, entry.mode, entry.uid, entry.uname) == (1000, 0o755, 0, "")
+        assert entry.mtime == 1000
+        assert entry.mode == 0o755
+        assert entry.uid == 0
+        assert entry.uname == ""
         assert archive.extractfile(entry).read() == b"text"
 
 
@@ -56,21 +59,33 @@ def start(tmp_path):
 
 
 def test_the_one_file_passes_everything_on_and_sets_no_library_path(start):
-    assert [(done.stdout, done.returncode) for done in (start(), start())] == [("./run book|a b|||typed\n", 7)] * 2
+    for cache in ("empty", "filled"):
+        done = start()
+        assert done.stdout == "./run book|a b|||typed\n", cache
+        assert done.returncode == 7, cache
 
 
 def test_a_cache_that_others_can_write_is_not_used(start, tmp_path):
     start()
     next(tmp_path.glob("runbook-unpacked-*")).chmod(0o777)
-    assert (start().returncode, "RUNBOOK_UNPACK_DIR" in start().stderr) == (2, True)
+    for attempt in ("first", "repeated"):
+        done = start()
+        assert done.returncode == 2, attempt
+        assert "RUNBOOK_UNPACK_DIR" in done.stderr, attempt
 
 
 def test_a_file_that_is_cut_short_says_so(start, tmp_path):
     os.truncate(tmp_path / "run book", (tmp_path / "run book").stat().st_size - 9)
-    assert (start().returncode, "cut short" in start().stderr) == (2, True)
+    for attempt in ("first", "repeated"):
+        done = start()
+        assert done.returncode == 2, attempt
+        assert "cut short" in done.stderr, attempt
 
 
 def test_another_architecture_is_refused_even_with_a_filled_cache(start, tmp_path):
     start()
     standalone.pack(tmp_path / "tree", tmp_path / "run book", 0, standalone.ARM64)
-    assert (start().returncode, start().stderr.split()[-1]) == (2, "dist/runbook")
+    for attempt in ("first", "repeated"):
+        done = start()
+        assert done.returncode == 2, attempt
+        assert done.stderr.split()[-1] == "dist/runbook", attempt

@@ -30,8 +30,8 @@ build_meta.build_wheel(out)
 """As pip and uv do it: the wheel is built from the source archive."""
 
 
-def files(*folders: str) -> set[str]:
-    """The files below these folders of the clone; without those for tools, such as .shellcheckrc."""
+def list_files(*folders: str) -> set[str]:
+    """List the files below these folders of the clone; without those for tools, such as .shellcheckrc."""
     found = [path for folder in folders for path in (ROOT / folder).rglob("*") if path.is_file()]
     return {str(path.relative_to(ROOT)) for path in found if path.suffix != ".pyc" and path.name[0] != "."}
 
@@ -55,8 +55,7 @@ def wheel(built: Path) -> zipfile.ZipFile:
     return zipfile.ZipFile(next(built.glob("etcd_runbook-*.whl")))
 
 
-def metadata(wheel: zipfile.ZipFile) -> Message:
-    """The wheel's core metadata."""
+def read_metadata(wheel: zipfile.ZipFile) -> Message:
     return message_from_bytes(wheel.read(f"etcd_runbook-{__version__}.dist-info/METADATA"))
 
 
@@ -66,15 +65,19 @@ def test_the_package_and_pyproject_have_the_same_version() -> None:
 
 @pytest.mark.slow
 def test_the_wheel_has_the_expected_metadata_and_entry_point(wheel: zipfile.ZipFile) -> None:
-    said = metadata(wheel)
-    assert (said["Name"], said["Version"], said["License-Expression"]) == ("etcd-runbook", __version__, "MIT")
+    said = read_metadata(wheel)
+    assert said["Name"] == "etcd-runbook"
+    assert said["Version"] == __version__
+    assert said["License-Expression"] == "MIT"
     always = [line for line in said.get_all("Requires-Dist", []) if "extra ==" not in line]
     assert len(always) == len(PROJECT["dependencies"])
     assert said.get_all("Provides-Extra") is None
     pythons = {str(c).rpartition(" ")[2] for c in said.get_all("Classifier", []) if ":: Python :: 3." in str(c)}
     assert pythons == {"3.15"}
-    assert (said["Requires-Python"], said["Keywords"].split(",")[0]) == (">=3.15", "etcd")
-    assert said["Project-URL"] is said["Home-page"] is None, "no address is known yet"
+    assert said["Requires-Python"] == ">=3.15"
+    assert said["Keywords"].split(",")[0] == "etcd"
+    assert said["Project-URL"] is None, "no address is known yet"
+    assert said["Home-page"] is None, "no address is known yet"
     assert said["Description-Content-Type"] == "text/markdown"
     scripts = wheel.read(f"etcd_runbook-{__version__}.dist-info/entry_points.txt").decode()
     assert scripts.split() == ["[console_scripts]", "runbook", "=", "runbook.cli.main:main"]
@@ -84,8 +87,8 @@ def test_the_wheel_has_the_expected_metadata_and_entry_point(wheel: zipfile.ZipF
 def test_the_wheel_has_the_program_its_schemas_the_plans_and_the_manual(wheel: zipfile.ZipFile) -> None:
     data, info = (f"etcd_runbook-{__version__}.{kind}/" for kind in ("data", "dist-info"))
     names = {name for name in wheel.namelist() if not name.startswith(info)}
-    schemas = {f"runbook/{name}" for name in files("schemas")}
-    plans = {f"{data}data/share/doc/etcd-runbook/{name}" for name in (*files("plans"), "plans/team/.gitignore")}
+    schemas = {f"runbook/{name}" for name in list_files("schemas")}
+    plans = {f"{data}data/share/doc/etcd-runbook/{name}" for name in (*list_files("plans"), "plans/team/.gitignore")}
     pages = [
         ROOT / "CHANGELOG.md",
         *ROOT.glob("docs/*.md"),
@@ -95,7 +98,7 @@ def test_the_wheel_has_the_program_its_schemas_the_plans_and_the_manual(wheel: z
     manual = {f"{data}data/share/doc/etcd-runbook/{page.relative_to(ROOT)}" for page in pages}
     assert schemas
     assert plans
-    assert names == files("runbook") | schemas | plans | manual | {f"{data}data/share/man/man1/runbook.1"}
+    assert names == list_files("runbook") | schemas | plans | manual | {f"{data}data/share/man/man1/runbook.1"}
 
 
 @pytest.mark.slow
@@ -114,5 +117,5 @@ def test_help_names_the_installed_page_for_the_person_on_call(wheel: zipfile.Zip
 def test_the_source_archive_has_all_that_a_clone_has(built: Path) -> None:
     with tarfile.open(next(built.glob("etcd_runbook-*.tar.gz"))) as archive:
         names = {name.partition("/")[2] for name in archive.getnames()}
-    wanted = files("benchmarks", "docs", "plans", "runbook", "schemas", "tests", "tools")
+    wanted = list_files("benchmarks", "docs", "plans", "runbook", "schemas", "tests", "tools")
     assert wanted | {path.name for path in ROOT.glob("[!.]*") if path.is_file()} <= names

@@ -53,17 +53,17 @@ def read(name: str) -> str:
     return (ROOT / name).read_text(encoding="utf-8")
 
 
-def yaml_blocks(text: str) -> list[str]:
+def find_yaml_blocks(text: str) -> list[str]:
     return re.findall(r"^```yaml\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
 
 
-def problems(plan: str, directory: Path) -> list[str]:
+def list_problems(plan: str, directory: Path) -> list[str]:
     (directory / "plan.yaml").write_text(plan, encoding="utf-8")
     return [str(problem) for problem in planfile.validate(directory / "plan.yaml")]
 
 
-def anchors(path: Path) -> set[str]:
-    """The anchors that GitHub makes of a page's headings."""
+def list_anchors(path: Path) -> set[str]:
+    """List the anchors that GitHub makes of a page's headings."""
     found: set[str] = set()
     for heading in re.findall(r"^#+ (.+)$", CODE.sub("", path.read_text(encoding="utf-8")), re.MULTILINE):
         text = re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", heading).strip().lower()
@@ -71,8 +71,8 @@ def anchors(path: Path) -> set[str]:
     return found
 
 
-def lines(text: str) -> Iterator[str]:
-    """The lines that a code block tells to type, with their continuations."""
+def find_command_lines(text: str) -> Iterator[str]:
+    """Yield the lines that a code block tells to type, with their continuations."""
     for block in CODE.findall(text):
         for line in block.replace("\\\n", " ").splitlines():
             if line.strip().startswith("$ "):
@@ -81,8 +81,8 @@ def lines(text: str) -> Iterator[str]:
                 yield line
 
 
-def typed(line: str, program: str) -> list[str] | None:
-    """The arguments of the program, where the line calls it; without comment, pipe and redirection."""
+def find_arguments(line: str, program: str) -> list[str] | None:
+    """Return the arguments of the program, where the line calls it; without comment, pipe and redirection."""
     words = shlex.split(line, comments=True)
     at = next((i for i, word in enumerate(words) if word.rpartition("/")[2] == program), None)
     if at is None or any("=" not in word for word in words[:at]):
@@ -156,14 +156,14 @@ def test_the_index_of_the_reference_lists_its_pages() -> None:
 
 def test_the_readme_begins_with_commands_that_can_be_pasted() -> None:
     introduction = read("README.md").partition("\n## ")[0]
-    assert list(lines(introduction)) == ["make demo", "make test", "pipx install --python python3.15 ."]
+    assert list(find_command_lines(introduction)) == ["make demo", "make test", "pipx install --python python3.15 ."]
 
 
 def test_the_readme_previews_runs_and_resumes_a_valid_plan(tmp_path: Path) -> None:
     text = read("README.md")
-    (plan,) = yaml_blocks(text)
-    assert not problems(plan, tmp_path)
-    verbs = [arguments[0] for line in lines(text) if (arguments := typed(line, "runbook"))]
+    (plan,) = find_yaml_blocks(text)
+    assert not list_problems(plan, tmp_path)
+    verbs = [arguments[0] for line in find_command_lines(text) if (arguments := find_arguments(line, "runbook"))]
     assert verbs == ["validate", "preview", "run", "resume"]
 
 
@@ -176,12 +176,12 @@ def test_the_readmes_dry_run_is_from_the_recorded_manual() -> None:
 def test_plans_and_their_parts_are_valid(name: str, tmp_path: Path) -> None:
     """A part of a ``spec`` is put into an example."""
     example = "plans/backup.yaml" if name == "docs/backups.md" else "plans/single-node.yaml"
-    for block in yaml_blocks(read(name)):
+    for block in find_yaml_blocks(read(name)):
         plan = block
         if not block.startswith("apiVersion:"):
             without = re.sub(rf"^  {block.partition(':')[0]}:.*\n(?:    .*\n)*", "", read(example), flags=re.MULTILINE)
             plan = without + textwrap.indent(block, "  ")
-        assert not problems(plan, tmp_path)
+        assert not list_problems(plan, tmp_path)
 
 
 @pytest.mark.parametrize("name", MANUAL)
@@ -202,7 +202,7 @@ def test_pages_that_code_plans_and_schemas_name_exist(place: str) -> None:
             for file, anchor in re.findall(rb"(docs/[\w/-]+\.md)(?:#([\w-]+))?", path.read_bytes()):
                 target = ROOT / file.decode()
                 assert target.exists(), path
-                assert not anchor or anchor.decode() in anchors(target), path
+                assert not anchor or anchor.decode() in list_anchors(target), path
 
 
 def test_a_link_leads_to_every_page() -> None:
@@ -220,7 +220,7 @@ def test_links_lead_to_a_file_and_a_heading(name: str) -> None:
         file, _, anchor = link.partition("#")
         target = (path.parent / file).resolve() if file else path
         assert target.exists(), link
-        assert not anchor or anchor in anchors(target), link
+        assert not anchor or anchor in list_anchors(target), link
 
 
 def test_the_installed_manual_links_only_to_installed_files() -> None:
@@ -244,16 +244,16 @@ def test_the_installed_manual_links_only_to_installed_files() -> None:
 def test_commands_can_be_typed(name: str) -> None:
     text = (ROOT / name).read_text(encoding="utf-8")
     targets = set(re.findall(r"^([a-z0-9.-]+):", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE))
-    for line in lines(text):
+    for line in find_command_lines(text):
         filled_in = line.replace("until=TIME", "until=2026-04-09T14:05:00Z").replace("until=REVISION", "until=24")
-        if (arguments := typed(filled_in, "runbook")) is not None:
+        if (arguments := find_arguments(filled_in, "runbook")) is not None:
             try:
                 parse(arguments)
             except click.UsageError as error:
                 if isinstance(error, click.BadParameter) and isinstance(error.__context__, FileNotFoundError):
                     continue  # the example's file
                 pytest.fail(f"{line}: {error.message}")
-        if arguments := typed(line, "make"):
+        if arguments := find_arguments(line, "make"):
             assert arguments[0] in targets, line
     for module in re.findall(r"python -m ((?:benchmarks|tests|tools)[.\w]*)", text):
         assert importlib.util.find_spec(module), module
@@ -262,7 +262,7 @@ def test_commands_can_be_typed(name: str) -> None:
 @pytest.mark.parametrize("name", NAMES)
 def test_commands_mean_the_same_in_zsh(name: str) -> None:
     """An interactive zsh has no comments, and refuses a URL's question mark as a pattern that matches no file."""
-    for line in lines(read(name)):
+    for line in find_command_lines(read(name)):
         unquoted = re.sub(r"""("[^"`]*"|'[^']*')""", "", line)
         assert not re.search(r"(^|\s)#|`|(?<!\$)\?", unquoted), line
 
@@ -279,8 +279,14 @@ def test_commands_within_a_sentence_exist(name: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "line", ["runbook resum", "runbook run", "runbook run --withot m3 plan.yaml", "runbook lab --name b upp"]
+    "line",
+    [
+        pytest.param("runbook resum", id="an unknown command"),
+        pytest.param("runbook run", id="a missing argument"),
+        pytest.param("runbook run --withot m3 plan.yaml", id="an unknown option"),
+        pytest.param("runbook lab --name b upp", id="an unknown subcommand"),
+    ],
 )
 def test_a_command_that_cannot_be_typed_is_noticed(line: str) -> None:
     with pytest.raises(click.UsageError):
-        parse(typed(line, "runbook") or [])
+        parse(find_arguments(line, "runbook") or [])

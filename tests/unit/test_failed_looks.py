@@ -129,7 +129,7 @@ def host(tmp_path_factory):
         yield {"PID": str(process.pid), "PORT": str(server.getsockname()[1]), "~": str(home)}
 
 
-def loaded(name: str) -> str:
+def load_script(name: str) -> str:
     (path,) = Path(runbook.__file__).parent.rglob(f"{name}.sh")
     return load(str(path), path.stem)
 
@@ -142,11 +142,11 @@ def test_a_failed_program_hides_nothing(host, look, shell):
     words, says, started = look.words, look.says, Path(host["~"], "started")
     for placeholder, value in host.items():
         words, says = words.replace(placeholder, value), says.replace(placeholder, value)
-    text = "".join(map(loaded, look.files.split())).replace("/etc/rancher", f"{host['~']}/etc/rancher")
+    text = "".join(map(load_script, look.files.split())).replace("/etc/rancher", f"{host['~']}/etc/rancher")
     argv = ["sh", "-c", text, "runbook"]
     argv += ["" if word == "-" else word for word in words.split()]
 
-    def outcome(failing: str) -> str:
+    def run_look(failing: str) -> str:
         env = {"PATH": f"{host['~']}/bin", "HOME": host["~"], "FAILING": failing}
         done = subprocess.run(
             argv, executable=shutil.which(shell), env=env, capture_output=True, text=True, check=False
@@ -156,54 +156,76 @@ def test_a_failed_program_hides_nothing(host, look, shell):
         return "nothing" if done.returncode == look.nothing else f"failed: {done.stderr}"
 
     started.write_text("")
-    assert outcome("") == "found"
+    assert run_look("") == "found"
     programs = sorted(set(started.read_text().split()))
     assert programs
-    assert [name for name in programs if outcome(name) == "nothing"] == []
+    assert [name for name in programs if run_look(name) == "nothing"] == []
 
 
 @pytest.mark.parametrize("shell", [name for name in ("dash", "bash", "busybox") if shutil.which(name)])
 @pytest.mark.parametrize(
     ("line", "code"),
     [
-        ("must false | cat", NO_ANSWER),
-        ('[ -n "$(must false 2> /dev/null)" ] || echo empty', NO_ANSWER),
-        ("if ! must false | grep -q .; then echo empty; fi", NO_ANSWER),
-        ("for one in $(must false); do :; done; exec echo empty", NO_ANSWER),
-        ('[ "$(must false)" = "$(echo)" ] && echo same', NO_ANSWER),
-        ("echo a | must grep b", 1),
-        ("must yes | head -c 0", 0),
+        pytest.param("must false | cat", NO_ANSWER, id="in a pipeline"),
+        pytest.param(
+            '[ -n "$(must false 2> /dev/null)" ] || echo empty', NO_ANSWER, id="in a substitution without stderr"
+        ),
+        pytest.param("if ! must false | grep -q .; then echo empty; fi", NO_ANSWER, id="in a condition"),
+        pytest.param("for one in $(must false); do :; done; exec echo empty", NO_ANSWER, id="in the list of a loop"),
+        pytest.param('[ "$(must false)" = "$(echo)" ] && echo same', NO_ANSWER, id="in a comparison"),
+        pytest.param("echo a | must grep b", 1, id="grep finds nothing"),
+        pytest.param("must yes | head -c 0", 0, id="the reader closes the pipe"),
     ],
 )
 def test_the_shell_function_must_ends_the_script_from_any_context(tmp_path, shell, line, code):
     (tmp_path / "look.sh").write_text(line)
     argv = ["sh", "-c", load(str(tmp_path / "look.py"), "look")]
     done = subprocess.run(argv, executable=shell, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stdout, "false" in done.stderr) == (code, "", code == NO_ANSWER)
+    assert done.returncode == code
+    assert done.stdout == ""
+    assert ("false" in done.stderr) == (code == NO_ANSWER)
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="reading /proc/self/mem gives the I/O error")
 @pytest.mark.parametrize(
     "look",
-    [Look("read_manifests", ".", "file :ca.crt"), Look("kubeconfig read_certificates", "a.crt a.key ca.crt", "YQ==")],
+    [
+        pytest.param(Look("read_manifests", ".", "file :ca.crt"), id="manifests"),
+        pytest.param(Look("kubeconfig read_certificates", "a.crt a.key ca.crt", "YQ=="), id="certificates"),
+    ],
 )
 def test_a_file_that_the_disk_refuses_hides_no_other(tmp_path, look):
     (tmp_path / "ca.crt").write_text(FILES["ca.crt"])
     for name in ("a.crt", "a.key"):
         (tmp_path / name).symlink_to("/proc/self/mem")
-    argv = ["sh", "-c", "".join(map(loaded, look.files.split())), "runbook", *look.words.split()]
+    argv = ["sh", "-c", "".join(map(load_script, look.files.split())), "runbook", *look.words.split()]
     assert look.says in subprocess.check_output(argv, cwd=tmp_path, text=True)
 
 
-@pytest.mark.parametrize(("program_code", "code"), [(1, 0), (124, 0), (137, NO_ANSWER)])
+@pytest.mark.parametrize(
+    ("program_code", "code"),
+    [pytest.param(1, 0, id="failed"), pytest.param(124, 0, id="timed out"), pytest.param(137, NO_ANSWER, id="killed")],
+)
 @pytest.mark.parametrize(
     ("script", "program", "words"),
     [
-        ("member_lists", "curl", ["https://peer.invalid", "", "ca", "cert", "key", "etcdctl"]),
-        ("member_lists", "openssl", ["https://peer.invalid", "", "ca", "cert", "key", "etcdctl"]),
-        ("member_lists", "etcdctl", ["", "https://peer.invalid", "ca", "cert", "key", "etcdctl"]),
-        ("served_certificate", "openssl", ["peer.invalid:6443"]),
+        pytest.param(
+            "member_lists", "curl", ["https://peer.invalid", "", "ca", "cert", "key", "etcdctl"], id="members by curl"
+        ),
+        pytest.param(
+            "member_lists",
+            "openssl",
+            ["https://peer.invalid", "", "ca", "cert", "key", "etcdctl"],
+            id="members by openssl",
+        ),
+        pytest.param(
+            "member_lists",
+            "etcdctl",
+            ["", "https://peer.invalid", "ca", "cert", "key", "etcdctl"],
+            id="members by etcdctl",
+        ),
+        pytest.param("served_certificate", "openssl", ["peer.invalid:6443"], id="a served certificate"),
     ],
 )
 def test_a_killed_client_is_no_silent_server(tmp_path, script, program, words, program_code, code):
@@ -211,14 +233,21 @@ def test_a_killed_client_is_no_silent_server(tmp_path, script, program, words, p
         (tmp_path / name).symlink_to(shutil.which(name))
     (tmp_path / program).write_text(f'#!/bin/sh\n[ "$1" = version ] || exit {program_code}\n')
     (tmp_path / program).chmod(0o755)
-    argv = [shutil.which("sh"), "-c", loaded("etcdctl_failed") + loaded(script), "runbook", *words]
+    argv = [shutil.which("sh"), "-c", load_script("etcdctl_failed") + load_script(script), "runbook", *words]
     done = subprocess.run(argv, env={"PATH": str(tmp_path)}, capture_output=True, text=True, check=False)
     assert done.returncode == code
     assert done.stdout.split() == (["failed", str(program_code)] if program == "etcdctl" and code == 0 else [])
 
 
-@pytest.mark.parametrize(("error", "code"), [("Stale file handle", 1), ("No such file or directory", 0)])
+@pytest.mark.parametrize(
+    ("error", "code"),
+    [
+        pytest.param("Stale file handle", 1, id="the disk fails"),
+        pytest.param("No such file or directory", 0, id="a file has vanished"),
+    ],
+)
 def test_a_failing_disk_does_not_shorten_the_list_of_backups(tmp_path, error, code):
-    text = f"find() {{ echo '1 1 old.db'; echo 'find: ./new: {error}' >&2; return 1; }}\n{loaded('list_tree')}"
+    text = f"find() {{ echo '1 1 old.db'; echo 'find: ./new: {error}' >&2; return 1; }}\n{load_script('list_tree')}"
     done = subprocess.run(["sh", "-c", text, "runbook", tmp_path, "3"], capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stdout) == (code, "1 1 old.db\n")
+    assert done.returncode == code
+    assert done.stdout == "1 1 old.db\n"

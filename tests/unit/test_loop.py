@@ -36,14 +36,15 @@ def test_every_make_target_in_the_documentation_exists() -> None:
 
 
 def test_coverage_is_summed_by_package(tmp_path: Path) -> None:
-    def file(has: int, ran: int) -> object:
-        ran_too = {"covered_lines": ran, "covered_branches": 1}
-        return {"summary": {"num_statements": has, "num_branches": 2, **ran_too}}
+    def build_summary(*, statements: int, covered: int) -> object:
+        coverage = {"covered_lines": covered, "covered_branches": 1}
+        return {"summary": {"num_statements": statements, "num_branches": 2, **coverage}}
 
-    (tmp_path / "report").write_text(
-        json.dumps(
-            {"files": {"runbook/runs/a.py": file(3, 1), "runbook/runs/b/c.py": file(5, 1), "runbook/x.py": file(2, 2)}}
-        )
-    )
+    files = {
+        "runbook/runs/a.py": build_summary(statements=3, covered=1),
+        "runbook/runs/b/c.py": build_summary(statements=5, covered=1),
+        "runbook/x.py": build_summary(statements=2, covered=2),
+    }
+    (tmp_path / "report").write_text(json.dumps({"files": files}))
     table = [line.split() for line in lines(by_package(tmp_path / "report"))]
     assert table[1:] == [["runs", "25.0%", "50.0%"], ["x", "100.0%", "50.0%"], ["total", "40.0%", "50.0%"]]

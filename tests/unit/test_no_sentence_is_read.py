@@ -49,7 +49,7 @@ READERS = {
 """All modules that search for two words or more, and whose words they are."""
 
 
-def searches_for_words(node: ast.AST) -> bool:
+def is_search_for_words(node: ast.AST) -> bool:
     if isinstance(node, ast.Compare):
         operands = [node.left, *node.comparators]
     elif isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute) and node.func.attr in SEARCHES:
@@ -62,5 +62,5 @@ def searches_for_words(node: ast.AST) -> bool:
 
 @pytest.mark.slow
 def test_only_listed_places_search_for_words() -> None:
-    found = {name for name, tree in modules().items() if any(map(searches_for_words, ast.walk(tree)))}
+    found = {name for name, tree in modules().items() if any(map(is_search_for_words, ast.walk(tree)))}
     assert {name for name in found if not name.startswith("lab/")} == READERS.keys()

@@ -174,8 +174,8 @@ def test_a_run_keeps_its_steps_and_its_plan(release, name, laptop):
 @pytest.mark.parametrize(
     ("name", "outcomes"),
     [
-        ("paused", ["done", "done", "paused", "not-run", "not-run"]),
-        ("own-steps", ["undone", "undone", "done", "done", "done"]),
+        pytest.param("paused", ["done", "done", "paused", "not-run", "not-run"], id="a paused run"),
+        pytest.param("own-steps", ["undone", "undone", "done", "done", "done"], id="a complete run"),
     ],
 )
 def test_custom_steps_have_the_outcomes_that_their_release_recorded(release, name, outcomes, laptop):
@@ -183,7 +183,7 @@ def test_custom_steps_have_the_outcomes_that_their_release_recorded(release, nam
     run, recorded = laptop.run(release, name), json.loads((release.stored / name / "status.json").read_text())
     shown = laptop.document("status", run.id)
     assert [step["outcome"] for step in shown["own_steps"]] == outcomes
-    assert leaves(recorded["own_steps"]) <= leaves(shown["own_steps"])
+    assert collect_leaves(recorded["own_steps"]) <= collect_leaves(shown["own_steps"])
 
 
 @pytest.mark.parametrize("release", WITH_IGNORED_CHECKS, ids=str)
@@ -196,7 +196,8 @@ def test_a_snapshot_that_a_rollback_kept_is_still_named(release, name, laptop):
     run = laptop.run(release, name)
     recorded = json.loads((release.stored / name / "status.json").read_text())["kept_snapshot"]
     shown = laptop.document("status", run.id)["kept_snapshot"]
-    assert (shown["host"], shown["path"]) == (recorded["host"], recorded["path"])
+    assert shown["host"] == recorded["host"]
+    assert shown["path"] == recorded["path"]
     assert shown["remove"].endswith(f"runbook finish {run.id}")
 
 
@@ -218,30 +219,28 @@ def test_a_hold_forbids_pruning(release, laptop):
     assert len(laptop.document("snapshot", "prune", plan, "--yes")["removed"]) == 1
 
 
-def content(path):
+def read_content(path):
     """Return the file's bytes, decompressed if it is a .gz file."""
     return gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
 
 
-def leaves(value, path=()):
+def collect_leaves(value, path=()):
     """Return each scalar of a JSON value with its path, so that `<=` tests whether one value contains another."""
     if not isinstance(value, dict | list):
         return {(path, value)}
     items = value.items() if isinstance(value, dict) else enumerate(value)
-    return {leaf for key, item in items for leaf in leaves(item, (*path, key))}
+    return {leaf for key, item in items for leaf in collect_leaves(item, (*path, key))}
 
 
 @pytest.mark.parametrize(("release", "name"), INCIDENTS, ids=str)
 def test_saved_facts_load_without_loss_and_give_the_same_recommendation(release, name, laptop):
     """Facts are what triage has collected from the hosts. They can be saved, and given to `triage --facts` later."""
     directory, file = release.stored / name / "triage", laptop.home / "facts.json"
-    file.write_bytes(content(directory / "facts.json.gz"))
+    file.write_bytes(read_content(directory / "facts.json.gz"))
     saved_again = json.loads(saved.serialize(saved.read(file)))
-    assert leaves(json.loads(file.read_text())["facts"]) - leaves(saved_again["facts"]) == set()
-    recorded, today = (
-        content(directory / "report.json.gz"),
-        laptop.runbook("triage", "--facts", file, "--output", "json").stdout,
-    )
+    assert collect_leaves(json.loads(file.read_text())["facts"]) - collect_leaves(saved_again["facts"]) == set()
+    recorded = read_content(directory / "report.json.gz")
+    today = laptop.runbook("triage", "--facts", file, "--output", "json").stdout
     assert json.loads(today)["recommended"] == json.loads(recorded)["recommended"]
     if release is LAST:
         assert shapes.broken(shapes.of_output(recorded), shapes.of_output(today)) == []
@@ -302,7 +301,8 @@ def test_the_kept_objects_of_an_undelete_are_found_and_decrypted(release, laptop
     secret = bring_kept_copies(release, laptop)["deleted"]
     (copy,) = KeptCopy.list_all()
     found = copy.require_deletion(secret.encode()).index().object(b"/registry/secrets/shop/db").body
-    assert (found["data"], found["metadata"]["ownerReferences"][0]["name"]) == ({"password": "c2VjcmV0"}, "web")
+    assert found["data"] == {"password": "c2VjcmV0"}
+    assert found["metadata"]["ownerReferences"][0]["name"] == "web"
 
 
 @each_with_facts
@@ -353,7 +353,9 @@ def test_the_outage_of_the_first_release_begins_with_its_controllers(laptop):
     assert shown["means"] != status.document([], untouched)["means"]
 
 
-@pytest.mark.parametrize("words", [("resume",), ("rollback", "--discard-writes")])
+@pytest.mark.parametrize(
+    "words", [pytest.param(("resume",), id="resume"), pytest.param(("rollback", "--discard-writes"), id="rollback")]
+)
 def test_only_the_first_release_continues_its_run(words, laptop):
     """Today's program refuses an unfinished run of 0.1.0, and prints how to install 0.1.0 and repeat the command."""
     run = laptop.run(FIRST, "closed")
@@ -373,7 +375,8 @@ def test_a_closed_run_of_the_first_release_is_not_open_again(laptop):
     laptop.run(FIRST, "closed")
     killed = laptop.run(SECOND, "killed")
     shown = laptop.document("status")
-    assert (shown["run"], shown["others"]) == (killed.id, [])
+    assert shown["run"] == killed.id
+    assert shown["others"] == []
 
 
 def test_a_journal_of_the_first_release_grows_unsigned_and_its_chain_is_still_checked(laptop):
@@ -433,7 +436,9 @@ def test_one_unsigned_copy_does_not_block_a_signed_run():
 @each_release
 def test_a_lock_names_its_run(release):
     found = parse_lock_line((release.stored / "killed/host/etcd-runbook.lock").read_text())
-    assert (found.run, found.workspace, found.later_format) == (host_copy(release).name, "/var/lib/etcd-runbook", "")
+    assert found.run == host_copy(release).name
+    assert found.workspace == "/var/lib/etcd-runbook"
+    assert found.later_format == ""
 
 
 @each_release
@@ -441,9 +446,11 @@ def test_a_stored_snapshot_is_listed_decrypted_and_verified(release, laptop):
     store, key = laptop.store(release)
     written = json.loads(next(store.glob("*.age.json")).read_text())
     listed = laptop.document("snapshot", "list", f"file://{store}")
-    assert (listed["newest"], listed["foreign"]) == (written["name"], [])
+    assert listed["newest"] == written["name"]
+    assert listed["foreign"] == []
     proof = laptop.document("snapshot", "verify", f"file://{store}?latest=verified", *key)
-    assert (proof["sha256"], proof["revision"]) == (written["sha256"], written["revision"])
+    assert proof["sha256"] == written["sha256"]
+    assert proof["revision"] == written["revision"]
     # Verifying rewrites the metadata file. Only `verified` may have changed.
     rewritten = json.loads(next(store.glob("*.age.json")).read_text())
     assert {field: rewritten[field] for field in written} == written | {"verified": rewritten["verified"]}
@@ -498,7 +505,7 @@ def test_the_stored_files_are_small_and_contain_no_local_path_or_pem_key(release
     runs = list(release.stored.glob("*/runs/*"))
     assert sum(path.stat().st_size for path in files) < 75_000 * len(runs)
     private = rb"/root/|(?<!host://m\d)/home/|/tmp/(?<!/var/tmp/)|PRIVATE KEY"  # triage searches the lab's own homes
-    assert [path for path in files if re.search(private, content(path))] == []
+    assert [path for path in files if re.search(private, read_content(path))] == []
 
 
 def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path, monkeypatch):
@@ -521,5 +528,7 @@ def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path
         host.put(f"/var/lib/etcd-runbook/{run.id}/journal.jsonl", raw.decode(), synced=True)
     responder.runbook("finish", "--yes")
     history = replay_run(run)
-    assert (history.closed, history.is_unsigned, history.closed_without) == (True, True, {})
+    assert history.closed
+    assert history.is_unsigned
+    assert history.closed_without == {}
     assert not any(host.read(f"/var/lib/etcd-runbook/{run.id}/plan.yaml") for host in responder.world.hosts.values())
