@@ -77,7 +77,8 @@ def test_the_pod_runs_on_a_control_plane_and_has_no_service_account_token(any_ba
     pod = spec["jobTemplate"]["spec"]["template"]["spec"]
     assert pod["nodeSelector"] == {"node-role.kubernetes.io/control-plane": ""}
     assert pod["tolerations"][0]["key"] == "node-role.kubernetes.io/control-plane"
-    assert (pod["hostNetwork"], pod["dnsPolicy"]) == (True, "Default")
+    assert pod["hostNetwork"] is True
+    assert pod["dnsPolicy"] == "Default"
     assert pod["automountServiceAccountToken"] is False
     assert "serviceAccountName" not in pod
     assert spec["concurrencyPolicy"] == "Forbid"
@@ -88,13 +89,23 @@ def test_the_pod_runs_on_a_control_plane_and_has_no_service_account_token(any_ba
 @pytest.mark.parametrize(
     ("urls", "endpoint"),
     [
-        (["https://10.0.1.10:2379", "https://10.0.1.11:2379"], "https://$(HOST_IP):2379"),
-        (["https://[fd00:10::10]:2379", "https://[fd00:10::11]:2379"], "https://[$(HOST_IP)]:2379"),
-        (["http://10.0.1.10:4001", "http://10.0.1.11:4001"], "http://$(HOST_IP):4001"),
-        (["https://127.0.0.1:2379"], "https://127.0.0.1:2379"),
-        (["https://[::1]:2379"], "https://[::1]:2379"),
-        (["https://m1.internal:2379", "https://m2.internal:2379"], "https://$(HOST_IP):2379"),
-        (["https://10.0.1.10:2379 https://[fd00::1]:2379", "https://[fd00::2]:2379"], "https://[$(HOST_IP)]:2379"),
+        pytest.param(["https://10.0.1.10:2379", "https://10.0.1.11:2379"], "https://$(HOST_IP):2379", id="IPv4"),
+        pytest.param(
+            ["https://[fd00:10::10]:2379", "https://[fd00:10::11]:2379"], "https://[$(HOST_IP)]:2379", id="IPv6"
+        ),
+        pytest.param(
+            ["http://10.0.1.10:4001", "http://10.0.1.11:4001"], "http://$(HOST_IP):4001", id="no TLS and another port"
+        ),
+        pytest.param(["https://127.0.0.1:2379"], "https://127.0.0.1:2379", id="IPv4 loopback"),
+        pytest.param(["https://[::1]:2379"], "https://[::1]:2379", id="IPv6 loopback"),
+        pytest.param(
+            ["https://m1.internal:2379", "https://m2.internal:2379"], "https://$(HOST_IP):2379", id="host names"
+        ),
+        pytest.param(
+            ["https://10.0.1.10:2379 https://[fd00::1]:2379", "https://[fd00::2]:2379"],
+            "https://[$(HOST_IP)]:2379",
+            id="only IPv6 is common to all hosts",
+        ),
     ],
 )
 def test_etcd_is_asked_where_it_listens(tmp_path: Path, urls: list[str], endpoint: str) -> None:
@@ -129,7 +140,9 @@ def test_no_container_has_more_rights_than_it_needs(any_backup: Backup) -> None:
 def test_only_saving_sees_the_certificates_and_only_pushing_the_credentials(tmp_path: Path) -> None:
     made = cronjob(make_backup_plan(tmp_path, schedule={"secret": "etcd-store"}))[1]
     keys = {c["name"]: [m["mountPath"] for m in c["volumeMounts"] if PKI in m["mountPath"]] for c in containers(made)}
-    assert keys.pop("leader") == keys.pop("save") == [f"{PKI}/ca.crt", f"{PKI}/server.crt", f"{PKI}/server.key"]
+    client_files = [f"{PKI}/ca.crt", f"{PKI}/server.crt", f"{PKI}/server.key"]
+    assert keys.pop("leader") == client_files
+    assert keys.pop("save") == client_files
     assert keys.pop("push") == [f"{PKI}/ca.crt"]  # no secret: by it the sidecar names the cluster
     assert not any(keys.values())
     assert [c["name"] for c in containers(made) if "envFrom" in c] == ["push"]
@@ -197,19 +210,21 @@ def test_push_gets_no_pki_option_if_the_etcd_ca_is_in_an_unusual_place(tmp_path:
 
 def test_the_deadlines_of_the_cronjob_follow_the_schedule(tmp_path: Path) -> None:
     made = cronjob(make_backup_plan(tmp_path, schedule={"cron": "0,20 4 * * *", "deadline": "10m"}))[1]["spec"]
-    assert (made["schedule"], made["startingDeadlineSeconds"]) == ("0,20 4 * * *", 600)
+    assert made["schedule"] == "0,20 4 * * *"
+    assert made["startingDeadlineSeconds"] == 600
     assert made["jobTemplate"]["spec"]["activeDeadlineSeconds"] == 600
-    assert (
-        cronjob(make_backup_plan(tmp_path, schedule={"pace": "staging"}))[1]["spec"]["startingDeadlineSeconds"] == 3600
-    )
+    staging = cronjob(make_backup_plan(tmp_path, schedule={"pace": "staging"}))[1]["spec"]
+    assert staging["startingDeadlineSeconds"] == 3600
 
 
 @pytest.mark.parametrize(
     ("image", "tool"),
     [
-        ("registry.k8s.io/etcd:3.5.16-0", "etcdctl"),
-        ("gcr.io/etcd-development/etcd:v3.6.6", "etcdutl"),
-        ("mirror.internal:5000/etcd:3.7.0@sha256:" + "0" * 64, "etcdutl"),
+        pytest.param("registry.k8s.io/etcd:3.5.16-0", "etcdctl", id="an image of 3.5 has no etcdutl"),
+        pytest.param("gcr.io/etcd-development/etcd:v3.6.6", "etcdutl", id="a tag with a v"),
+        pytest.param(
+            "mirror.internal:5000/etcd:3.7.0@sha256:" + "0" * 64, "etcdutl", id="a mirror with a port and a digest"
+        ),
     ],
 )
 def test_the_cronjob_uses_etcdutl_only_if_the_image_has_it(tmp_path: Path, image: str, tool: str) -> None:
@@ -290,8 +305,19 @@ def test_all_reasons_to_refuse_a_cronjob_are_reported_at_once(tmp_path: Path) ->
     assert len(error.value.message.splitlines()) == 3
 
 
-@pytest.mark.parametrize("more", [[], ["--systemd"], ["--only", "cronjob"], ["--only", "rules"]], ids=" ".join)
-@pytest.mark.parametrize("store", [None, {"url": "gs://backups/x"}, FILE], ids=["s3", "gs", "file"])
+@pytest.mark.parametrize(
+    "more",
+    [
+        pytest.param([], id="by default"),
+        pytest.param(["--systemd"], id="systemd units"),
+        pytest.param(["--only", "cronjob"], id="only the CronJob"),
+        pytest.param(["--only", "rules"], id="only the rules"),
+    ],
+)
+@pytest.mark.parametrize(
+    "store",
+    [pytest.param(None, id="s3"), pytest.param({"url": "gs://backups/x"}, id="gs"), pytest.param(FILE, id="file")],
+)
 def test_shared_credentials_are_warned_of(store: Json | None, more: list[str], tmp_path: Path) -> None:
     """The job saves and prunes with the same credentials; in a directory there are none, and rules use none."""
     spec: dict[str, Any] = {"store": store} if store else {}
@@ -306,7 +332,8 @@ def test_the_pod_gets_its_logins_and_prunes_the_log_by_the_plan(tmp_path: Path) 
     schedule = {"imagePullSecret": "registry", "serviceAccount": "backups"}
     config, job = cronjob(make_backup_plan(tmp_path, schedule=schedule, follow={"keep": "168h"}))
     pod = job["spec"]["jobTemplate"]["spec"]["template"]["spec"]
-    assert (pod["imagePullSecrets"], pod["serviceAccountName"]) == ([{"name": "registry"}], "backups")
+    assert pod["imagePullSecrets"] == [{"name": "registry"}]
+    assert pod["serviceAccountName"] == "backups"
     assert schema_violations(job, VERSIONS[0]) == []
     inside, _ = read_backup(config["data"]["backup.yaml"].encode(), tmp_path / "inside.yaml")
     assert inside.follow.keep == 168 * 3600

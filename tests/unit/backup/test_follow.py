@@ -52,10 +52,11 @@ def site(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[FollowedSto
         yield FollowedStore(tmp_path, members)
 
 
-def failure(work: Callable[[], object]) -> tuple[int, str]:
+def assert_fails(work: Callable[[], object], *, code: int, reference: str) -> None:
     with pytest.raises(RunbookError) as raised:
         work()
-    return raised.value.code, raised.value.reference
+    assert raised.value.code == code
+    assert raised.value.reference == reference
 
 
 def assert_latest_is(site: FollowedStore, state: tuple[int, int]) -> None:
@@ -65,7 +66,13 @@ def assert_latest_is(site: FollowedStore, state: tuple[int, int]) -> None:
 
 
 @pytest.mark.parametrize(
-    "site", [(1, "3.5"), *(pytest.param((1, v), marks=pytest.mark.long) for v in ("3.6", "3.7"))], indirect=True
+    "site",
+    [
+        pytest.param((1, "3.5"), id="etcd 3.5"),
+        pytest.param((1, "3.6"), id="etcd 3.6", marks=pytest.mark.long),
+        pytest.param((1, "3.7"), id="etcd 3.7", marks=pytest.mark.long),
+    ],
+    indirect=True,
 )
 def test_followers_that_take_turns_keep_one_exact_log(site: FollowedStore) -> None:
     first, work = site.follow(), Workload(site.members[0], 5)
@@ -90,12 +97,14 @@ def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: F
     etcd.call("kv/compaction", revision=(last := etcd.put("later")), physical=True)
     time.sleep(1)
     site.follow(follow=AT_ONCE)
-    assert (site.build()["revision"], site.build()["base"]) == (last, site.files(".age")[1].name)
+    latest = site.build()
+    assert latest["revision"] == last
+    assert latest["base"] == site.files(".age")[1].name
     with local_snapshot(replace(plan, snapshot=pin_source(plan.snapshot, account)), "again", None) as again:
         assert again.snapshot.path.read_bytes() == data
     assert site.build("until=before-delete:configmap/shop/a")["revision"] == deleted - 1
-    assert failure(lambda: site.build("until=1")) == (3, "moment-outside-window")
-    assert failure(lambda: site.build(f"until={last + 1}")) == (3, "moment-outside-window")
+    assert_fails(lambda: site.build("until=1"), code=3, reference="moment-outside-window")
+    assert_fails(lambda: site.build(f"until={last + 1}"), code=3, reference="moment-outside-window")
 
 
 def test_a_faulty_snapshot_after_the_end_of_the_log_is_named_where_it_may_have_the_moment(site: FollowedStore) -> None:
@@ -105,12 +114,12 @@ def test_a_faulty_snapshot_after_the_end_of_the_log_is_named_where_it_may_have_t
     faulty = site.shelf.put(hours=0, now=datetime.now(UTC) + timedelta(minutes=1), revision=deleted + 9).name
     (site.shelf.path / f"{faulty}.json").unlink()
 
-    def warned(query: str) -> bool:
+    def is_warned_of(query: str) -> bool:
         return any(note["id"] == "newer-faulty" and faulty in note["saw"] for note in site.build(query)["notes"])
 
-    assert warned("latest")
-    assert warned("until=before-delete:configmap/shop/a"), "a later deletion may be the one that is meant"
-    assert not warned(f"until={deleted}")
+    assert is_warned_of("latest")
+    assert is_warned_of("until=before-delete:configmap/shop/a"), "a later deletion may be the one that is meant"
+    assert not is_warned_of(f"until={deleted}")
     for until in (deleted + 10, "before-delete:configmap/shop/b"):
         with pytest.raises(RunbookError, match=faulty):
             site.build(f"until={until}")
@@ -129,15 +138,16 @@ def test_an_archived_log_is_replaced_by_a_new_one(site: FollowedStore, monkeypat
     site.follow()
     archived, read = [file.name for file in site.files(".log")], LocalStore.read
 
-    def refusing(store: LocalStore, name: str) -> Iterator[bytes]:
+    def refuse_archived(store: LocalStore, name: str) -> Iterator[bytes]:
         if name in archived:
             raise StoreTrouble("archived", "", "archived")
         return read(store, name)
 
-    monkeypatch.setattr(LocalStore, "read", refusing)
+    monkeypatch.setattr(LocalStore, "read", refuse_archived)
     last = site.members[0].put("later")
     site.follow()
-    assert (site.build()["revision"], len(site.files(".age"))) == (last, 2)
+    assert site.build()["revision"] == last
+    assert len(site.files(".age")) == 2
 
 
 def test_no_bad_segment_is_restored(site: FollowedStore) -> None:
@@ -149,22 +159,25 @@ def test_no_bad_segment_is_restored(site: FollowedStore) -> None:
     two, three = second.read_bytes(), third.read_bytes()
     real = segment.read(site.shelf.store, third.name)
     forged = replace(segment.seal(real.header, [wal.put("evil")], [PUBLIC], None), signature=real.signature)
-    for contents in ((three, two), (two, two), (two[:-1], three), (two, b"[]\n\n")):
+    swapped, repeated = (three, two), (two, two)
+    truncated, malformed = (two[:-1], three), (two, b"[]\n\n")
+    for contents in (swapped, repeated, truncated, malformed):
         second.write_bytes(contents[0])
         third.write_bytes(contents[1])
-        assert failure(site.build) == (3, "followed-log-broken")
+        assert_fails(site.build, code=3, reference="followed-log-broken")
     third.write_bytes(b"".join(forged.pieces()))
-    assert failure(site.build) == (3, "snapshot-not-signed")
+    assert_fails(site.build, code=3, reference="snapshot-not-signed")
     third.write_bytes(three)
     second.unlink()
-    assert failure(lambda: site.build(f"until={revisions[1]}")) == (3, "followed-log-broken")
+    assert_fails(lambda: site.build(f"until={revisions[1]}"), code=3, reference="followed-log-broken")
     assert "broken" in {note["id"] for note in site.build(f"until={revisions[0]}")["notes"]}
     follower.sync_with_store()
     follower.run_round()
-    assert (site.build()["revision"], len(site.files(".age"))) == (revisions[-1], 2)
+    assert site.build()["revision"] == revisions[-1]
+    assert len(site.files(".age")) == 2
 
 
-@pytest.mark.parametrize("site", [(3,)], indirect=True)
+@pytest.mark.parametrize("site", [pytest.param((3,), id="three members")], indirect=True)
 def test_another_member_continues_the_log(site: FollowedStore) -> None:
     follower = site.follow()
     assert follower.tail
@@ -180,7 +193,7 @@ def test_another_member_continues_the_log(site: FollowedStore) -> None:
     last = [others[0].put(key) for key in "abc"]
     for member in others:
         member.kill()
-    assert failure(follower.run_round) == (8, "follow-unavailable")
+    assert_fails(follower.run_round, code=8, reference="follow-unavailable")
     assert site.build()["revision"] in last
 
 
@@ -191,16 +204,18 @@ def test_an_empty_cluster_does_not_hide_the_log_and_a_restored_one_gets_a_base(s
     shutil.rmtree(etcd.data)
     etcd.start([etcd])
     etcd.wait()
-    assert failure(follower.run_round) == (3, "follow-other-history")
+    assert_fails(follower.run_round, code=3, reference="follow-other-history")
     for key in "abcdef":  # now the same cluster ID has more entries, and a higher revision
         etcd.put(key)
-    assert failure(site.follow) == (3, "follow-other-history")
+    assert_fails(site.follow, code=3, reference="follow-other-history")
     assert site.files("") == before
     site.build()
     with etcd.restored("--bump-revision=1000", "--mark-compacted") as new:
         site.members = [new]
         site.follow()
-        assert site.build()["revision"] == new.state()[0] > 1000
+        revision = site.build()["revision"]
+        assert revision == new.state()[0]
+        assert revision > 1000
 
 
 def test_a_base_stays_with_its_log_and_no_other_snapshot_hides_it(site: FollowedStore) -> None:
@@ -212,19 +227,22 @@ def test_a_base_stays_with_its_log_and_no_other_snapshot_hides_it(site: Followed
     last = site.members[0].put("newer")
     site.follow()
 
-    def logs() -> set[str]:
+    def list_bases_with_logs() -> set[str]:
         return {path.name.rsplit(".", 2)[0] for path in site.files(".log")}
 
-    def prune(**spec: object) -> None:
+    def assert_prunes(**spec: object) -> None:
         assert not Pruner(site.backup(**spec), site.shelf.store, print).prune_unattended().is_blocked
 
-    prune(keep={"last": 1})
-    assert logs() == {base.name for base in bases}
+    assert_prunes(keep={"last": 1})
+    assert list_bases_with_logs() == {base.name for base in bases}
     assert json.loads(Path(f"{bases[-1]}.json").read_text())["log_keep"] == 48 * 3600
-    prune(follow={"keep": "1s"})
-    assert (logs(), site.files(".age")) == ({bases[-1].name}, bases)
-    prune(keep={"last": 1})
-    assert (site.files(".age"), len(site.files(saved.name)), site.build()["revision"]) == (bases[-1:], 1, last)
+    assert_prunes(follow={"keep": "1s"})
+    assert list_bases_with_logs() == {bases[-1].name}
+    assert site.files(".age") == bases
+    assert_prunes(keep={"last": 1})
+    assert site.files(".age") == bases[-1:]
+    assert len(site.files(saved.name)) == 1
+    assert site.build()["revision"] == last
 
 
 def test_a_drill_restores_a_moment(site: FollowedStore, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -257,7 +275,8 @@ def test_the_log_crosses_files_and_a_purged_log_needs_a_new_base(site: FollowedS
     for old in sorted(etcd.data.glob("member/wal/*.wal"))[:-1]:
         old.unlink()
     follower.run_round()
-    assert (len(site.files(".age")), site.build()["revision"]) == (2, etcd.state()[0])
+    assert len(site.files(".age")) == 2
+    assert site.build()["revision"] == etcd.state()[0]
 
 
 def set_up(etcd: Member, uid: str = UID) -> None:
@@ -268,15 +287,16 @@ def set_up(etcd: Member, uid: str = UID) -> None:
 def test_an_empty_cluster_is_no_base_in_a_store_of_saved_snapshots(site: FollowedStore) -> None:
     site.shelf.put(identity=Identity(True, True, UID))
     before = site.files("")
-    assert failure(site.follow) == (3, "follow-other-history")
+    assert_fails(site.follow, code=3, reference="follow-other-history")
     set_up(site.members[0], OTHER_UID)
-    assert failure(site.follow) == (3, "follow-other-history")
+    assert_fails(site.follow, code=3, reference="follow-other-history")
     assert site.files("") == before
     follower = site.follower()
     follower.start_anew()
     follower.run_round()
     site.follow()
-    assert (len(site.files(".age")), site.build()["revision"]) == (1, site.members[0].state()[0])
+    assert len(site.files(".age")) == 1
+    assert site.build()["revision"] == site.members[0].state()[0]
 
 
 def test_a_cluster_that_was_restored_without_a_bump_gets_a_base(site: FollowedStore) -> None:
@@ -288,20 +308,22 @@ def test_a_cluster_that_was_restored_without_a_bump_gets_a_base(site: FollowedSt
     with etcd.restored() as new:
         site.members = [new]
         site.follow()
-        assert site.build()["revision"] == new.state()[0] < etcd.state()[0]
+        revision = site.build()["revision"]
+        assert revision == new.state()[0]
+        assert revision < etcd.state()[0]
 
 
 def test_latest_verified_warns_of_a_newer_log(site: FollowedStore) -> None:
-    def warnings() -> list[str]:
+    def list_warnings() -> list[str]:
         return [
             one.id for one in select_snapshot(site.plan("latest=verified"), "again", io.StringIO()).snapshot.warnings
         ]
 
     follower = site.follow()
-    assert warnings() == []
+    assert list_warnings() == []
     site.members[0].put("newer")
     follower.run_round()
-    assert warnings() == ["newer-log"]
+    assert list_warnings() == ["newer-log"]
 
 
 def test_a_time_just_after_a_base_is_found_in_the_previous_log(site: FollowedStore) -> None:
@@ -315,10 +337,13 @@ def test_a_time_just_after_a_base_is_found_in_the_previous_log(site: FollowedSto
     time.sleep(1)
     site.follow(follow=AT_ONCE)
     account = site.build(f"until={rfc3339(datetime.now(UTC) + timedelta(seconds=1))}")
-    assert (account["revision"], account["base"]) == (wanted, site.files(".age")[0].name)
+    assert account["revision"] == wanted
+    assert account["base"] == site.files(".age")[0].name
 
 
-@pytest.mark.parametrize("beside_cron", [False, True])
+@pytest.mark.parametrize(
+    "beside_cron", [pytest.param(False, id="only the log"), pytest.param(True, id="beside a snapshot of a cron job")]
+)
 def test_the_source_that_triage_chooses_brings_the_shipped_writes_back(site, monkeypatch, beside_cron):
     (member,) = site.members
     member.put(NAMESPACE.decode(), namespace_json())
@@ -334,7 +359,7 @@ def test_the_source_that_triage_chooses_brings_the_shipped_writes_back(site, mon
     assert_latest_is(site, member.state())
 
 
-@pytest.mark.parametrize("uid", [UID, OTHER_UID])
+@pytest.mark.parametrize("uid", [pytest.param(UID, id="the same UID"), pytest.param(OTHER_UID, id="another UID")])
 def test_a_save_with_new_cluster_counts_for_the_follower(site: FollowedStore, uid: str) -> None:
     set_up(etcd := site.members[0])
     site.follow()
@@ -343,7 +368,7 @@ def test_a_save_with_new_cluster_counts_for_the_follower(site: FollowedStore, ui
     etcd.start([etcd])
     etcd.wait()
     set_up(etcd, uid)
-    assert failure(site.follow) == (3, "follow-other-history")
+    assert_fails(site.follow, code=3, reference="follow-other-history")
     time.sleep(1)  # snapshots are ordered by their second
     now = datetime.now(UTC).replace(microsecond=0)
     site.shelf.put(hours=0, now=now, revision=1, identity=Identity(True, True, uid), new_cluster=True)
@@ -389,7 +414,14 @@ def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(
             file.unlink()
 
 
-@pytest.mark.parametrize(("ending", "recent"), [(".log", 128), (".log", 1), (".age", 128)])
+@pytest.mark.parametrize(
+    ("ending", "recent"),
+    [
+        pytest.param(".log", 128, id="a recent segment is corrupt"),
+        pytest.param(".log", 1, id="an old segment is corrupt"),
+        pytest.param(".age", 128, id="the base is corrupt"),
+    ],
+)
 def test_a_log_that_cannot_be_restored_is_reported_and_replaced(
     site: FollowedStore, monkeypatch, ending, recent
 ) -> None:
@@ -417,5 +449,6 @@ def test_shipping_does_not_count_while_latest_is_refused(site: FollowedStore) ->
     site.shelf.put(now=datetime.now(UTC) + timedelta(days=365), cluster="prod")
     follower.sync_with_store()
     follower.run_round()
-    failure(site.build)
+    with pytest.raises(RunbookError):
+        site.build()
     assert follower.restorable_until == 0

@@ -56,7 +56,13 @@ def restore_until(history, moment):
     return restore(history, f"{history.shelf.url}?latest&until={moment}")
 
 
-@pytest.mark.parametrize(("key", "last"), [("/registry/leases/a/b", 2), ("/registry/configmaps/a/b", 1)])
+@pytest.mark.parametrize(
+    ("key", "last"),
+    [
+        pytest.param("/registry/leases/a/b", 2, id="the writes renew a Lease"),
+        pytest.param("/registry/configmaps/a/b", 1, id="the writes have no Lease"),
+    ],
+)
 def test_each_printed_boundary_is_restored(history, key, last):
     history.save(40)
     bases = [history.save(30, cluster_id="a"), history.save(10, cluster_id="b")]
@@ -65,8 +71,12 @@ def test_each_printed_boundary_is_restored(history, key, last):
     listed = history.json(history.plan())
     assert listed["restorable"] == {"earliest": rfc3339(history.ago(40)), "latest": listed["log_periods"][-1]["to"]}
     for base, period in zip(bases, listed["log_periods"], strict=True):
-        reports = [restore_until(history, period[side]) for side in ("from", "to")]
-        assert [(one.base, one.revision) for one in reports] == [(base.name, REVISION), (base.name, REVISION + last)]
+        start = restore_until(history, period["from"])
+        assert start.base == base.name
+        assert start.revision == REVISION
+        end = restore_until(history, period["to"])
+        assert end.base == base.name
+        assert end.revision == REVISION + last
     with pytest.raises(RunbookError, match=r"outside the window|no Lease"):
         restore_until(history, rfc3339(history.ago(1) + SECOND))
 
@@ -80,7 +90,9 @@ def test_a_base_with_a_lease_from_a_fast_clock_is_restored_with_a_warning(histor
     assert any(note["id"] == "skew" and note["do"] for note in report.notes)
 
 
-@pytest.mark.parametrize("has_older", [False, True])
+@pytest.mark.parametrize(
+    "has_older", [pytest.param(False, id="the first log"), pytest.param(True, id="after an older log")]
+)
 def test_a_moment_just_before_a_log_is_told_where_it_begins(history, has_older):
     if has_older:
         ship_writes(history, history.save(30, cluster_id="a"), [20])
@@ -90,7 +102,7 @@ def test_a_moment_just_before_a_log_is_told_where_it_begins(history, has_older):
         restore_until(history, rfc3339(moment))
 
 
-@pytest.mark.parametrize("has_log", [False, True])
+@pytest.mark.parametrize("has_log", [pytest.param(False, id="without a log"), pytest.param(True, id="with a log")])
 def test_the_earliest_moment_is_the_oldest_snapshot_with_a_warning(history, has_log):
     oldest = history.save(30)
     if has_log:
@@ -98,13 +110,16 @@ def test_the_earliest_moment_is_the_oldest_snapshot_with_a_warning(history, has_
     history.save(10)
     earliest = history.json(history.plan())["restorable"]["earliest"]
     report = restore_until(history, earliest)
-    assert (report.base, report.revision) == (oldest.name, REVISION)
+    assert report.base == oldest.name
+    assert report.revision == REVISION
     assert any(note["id"] == "skew" and note["do"] for note in report.notes)
     with pytest.raises(RunbookError, match="nothing from before"):
         restore_until(history, rfc3339(oldest.taken_at - SECOND))
 
 
-@pytest.mark.parametrize("older_has_log", [False, True])
+@pytest.mark.parametrize(
+    "older_has_log", [pytest.param(False, id="no log at all"), pytest.param(True, id="an older snapshot has a log")]
+)
 def test_the_latest_moment_is_a_snapshot_that_no_log_reaches(history, monkeypatch, older_has_log):
     def refuse(plan, recovery, base, stack, log):
         if not log:
@@ -118,14 +133,21 @@ def test_the_latest_moment_is_a_snapshot_that_no_log_reaches(history, monkeypatc
         ship_writes(history, older, [20])
     newest = history.save(1, cluster_id="b")
     report = restore_until(history, history.json(history.plan())["restorable"]["latest"])
-    assert (report.base, report.revision) == (newest.name, REVISION)
+    assert report.base == newest.name
+    assert report.revision == REVISION
     assert any(note["id"] == "skew" and note["do"] for note in report.notes)
     with pytest.raises(RunbookError):
         restore_until(history, rfc3339(newest.taken_at - SECOND))
 
 
-@pytest.mark.parametrize("spoil", [lambda file: file.unlink(), lambda file: file.write_text("rot")])
-@pytest.mark.parametrize("intact", [0, 2])
+@pytest.mark.parametrize(
+    "spoil",
+    [
+        pytest.param(lambda file: file.unlink(), id="missing"),
+        pytest.param(lambda file: file.write_text("rot"), id="corrupt"),
+    ],
+)
+@pytest.mark.parametrize("intact", [pytest.param(0, id="the first segment"), pytest.param(2, id="a later segment")])
 def test_the_warning_of_a_newer_log_stops_at_its_gap(history, spoil, intact):
     spoil(ship_writes(history, history.save(10), [9, 8, 7, 6])[intact])
     (warning,) = select_snapshot(load(history.plan(history.shelf.url)), "again", io.StringIO()).snapshot.warnings
@@ -147,7 +169,14 @@ def test_the_retry_of_a_list_keeps_its_options(history):
 
 
 @pytest.mark.parametrize("command", ["drill", "snapshot verify"])
-@pytest.mark.parametrize("query", ["?latest", "?latest=verified", ""])
+@pytest.mark.parametrize(
+    "query",
+    [
+        pytest.param("?latest", id="latest with the log"),
+        pytest.param("?latest=verified", id="latest without the log"),
+        pytest.param("", id="no selector"),
+    ],
+)
 def test_a_restore_plan_leads_to_a_command_for_its_source(history, command, query):
     history.save(1)
     done = invoke(*command.split(), history.plan(history.shelf.url + query))

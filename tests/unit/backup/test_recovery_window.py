@@ -34,6 +34,7 @@ from tests.support.store import PUBLIC, REVISION, SAMPLE
 
 pytestmark = pytest.mark.slow
 OTHER_FILE = {"sha256": 64 * "b"}
+PASSES = ""
 
 
 @pytest.fixture
@@ -44,8 +45,8 @@ def history(tmp_path, monkeypatch):
     return History(tmp_path)
 
 
-def judge(history, max_age, argument=None):
-    """Return the reference with which the check fails, or ""."""
+def assert_verdict(history, max_age, reference, argument=None):
+    """Assert that ``--max-age`` fails with this reference, or passes, and that it lists the same restorable period."""
     argument = argument or history.plan()
     plain = history.json(argument)
     try:
@@ -54,48 +55,48 @@ def judge(history, max_age, argument=None):
         document = history.json(argument, "--max-age", max_age, code=3)
     if all(backup["read"] for backup in plain["backups"]):
         assert document["restorable"] == plain["restorable"]
-    return document.get("reference", "")
+    assert document.get("reference", PASSES) == reference
 
 
-def with_log(history):
+def store_log(history):
     history.save(90)
     history.ship(history.save(30), [20, 10, 2])
 
 
-def with_snapshot_after_the_log(history):
+def store_snapshot_after_the_log(history):
     history.ship(history.save(30, cluster_id="old"), [20, 10], writes=0)
     history.save(2, cluster_id="new")
 
 
-def with_suspect_base(history):
+def store_suspect_base(history):
     history.save(2)
     history.ship(history.save(1, suspect="empty-cluster"), [0.5, 0])
 
 
-def with_missing_base(history):
+def store_missing_base(history):
     history.save(2)
     base = history.save(1)
     history.ship(base, [0.5, 0])
     (history.shelf.path / base.name).unlink()
 
 
-def with_damaged_and_unverified(history):
+def store_damaged_and_unverified(history):
     history.save(2)
     history.save(1, damaged="rot")
     history.save(0, verified="")
 
 
-def with_old_snapshot_pushed_late(history):
+def store_old_snapshot_pushed_late(history):
     history.save(2)
     history.save(900, revision=REVISION - 1)
 
 
-def with_another_cluster(history):
+def store_another_cluster(history):
     history.save(2)
     history.ship(history.save(1, cluster="staging"), [0])
 
 
-def with_damaged_end_of_an_old_log(history):
+def store_damaged_end_of_an_old_log(history):
     history.ship(history.save(30), [20, 10], writes=0)[-1].write_text("rot")
     history.ship(history.save(9), [5, 2])
 
@@ -103,49 +104,52 @@ def with_damaged_end_of_an_old_log(history):
 @pytest.mark.parametrize(
     "fill",
     [
-        with_log,
-        with_snapshot_after_the_log,
-        with_suspect_base,
-        with_missing_base,
-        with_damaged_and_unverified,
-        with_old_snapshot_pushed_late,
-        with_another_cluster,
-        with_damaged_end_of_an_old_log,
+        store_log,
+        store_snapshot_after_the_log,
+        store_suspect_base,
+        store_missing_base,
+        store_damaged_and_unverified,
+        store_old_snapshot_pushed_late,
+        store_another_cluster,
+        store_damaged_end_of_an_old_log,
     ],
 )
 def test_the_listed_restorable_time_is_what_latest_restores(history, fill):
     fill(history)
     plan = history.plan(**history.signed)
     listed = history.json(plan)
-    assert (listed["latest_source"], listed["restorable"]["latest"]) == history.restore(plan)
+    base, restored_until = history.restore(plan)
+    assert listed["latest_source"] == base
+    assert listed["restorable"]["latest"] == restored_until
     assert listed["restorable"]["latest"] == rfc3339(history.ago(2))
-    assert (judge(history, "3h", plan), judge(history, "1h", plan)) == ("", "backup-too-old")
+    assert_verdict(history, "3h", PASSES, plan)
+    assert_verdict(history, "1h", "backup-too-old", plan)
 
 
-def with_nothing(history):
+def store_nothing(history):
     pass
 
 
-def with_only_suspects(history):
+def store_only_suspects(history):
     history.ship(history.save(1, suspect="empty-cluster"), [0])
 
 
-def with_snapshot_from_the_future(history):
+def store_snapshot_from_the_future(history):
     history.save(1)
     history.save(-5)
 
 
-def with_unsigned_snapshot(history):
+def store_unsigned_snapshot(history):
     history.save(1)
     history.save(0, signed=False)
 
 
-def with_only_other_clusters(history):
+def store_only_other_clusters(history):
     history.save(1, cluster="staging")
     history.save(1, cluster="test")
 
 
-def with_replaced_base(history):
+def store_replaced_base(history):
     base = history.save(1)
     history.ship(base, [0])
     file = history.shelf.path / base.name
@@ -156,12 +160,12 @@ def with_replaced_base(history):
 @pytest.mark.parametrize(
     "fill",
     [
-        with_nothing,
-        with_only_suspects,
-        with_snapshot_from_the_future,
-        with_unsigned_snapshot,
-        with_only_other_clusters,
-        with_replaced_base,
+        store_nothing,
+        store_only_suspects,
+        store_snapshot_from_the_future,
+        store_unsigned_snapshot,
+        store_only_other_clusters,
+        store_replaced_base,
     ],
 )
 def test_nothing_is_promised_where_latest_is_refused(history, fill):
@@ -172,22 +176,30 @@ def test_nothing_is_promised_where_latest_is_refused(history, fill):
     listed = history.json(plan)
     assert listed["restorable"] is None
     assert listed["latest_problem"]
-    assert judge(history, "100d", plan) == (
-        "snapshot-not-signed" if fill is with_unsigned_snapshot else "backup-too-old"
-    )
+    reference = "snapshot-not-signed" if fill is store_unsigned_snapshot else "backup-too-old"
+    assert_verdict(history, "100d", reference, plan)
 
 
-@pytest.mark.parametrize("spoil", [os.unlink, lambda file: file.write_text("rot")])
+@pytest.mark.parametrize(
+    "spoil",
+    [
+        pytest.param(os.unlink, id="a missing segment"),
+        pytest.param(lambda file: file.write_text("rot"), id="a corrupt segment"),
+    ],
+)
 def test_a_log_counts_up_to_its_gap_and_fails_the_check_like_latest(history, spoil):
     spoil(history.ship(history.save(9), [8, 7, 6, 0])[2])
     with pytest.raises(RunbookError, match=rfc3339(history.ago(7))):
         history.restore(history.plan())
     assert history.json(history.plan())["restorable"]["latest"] == rfc3339(history.ago(7))
-    assert (judge(history, "1h"), judge(history, "8h")) == ("backup-too-old", "followed-log-broken")
+    assert_verdict(history, "1h", "backup-too-old")
+    assert_verdict(history, "8h", "followed-log-broken")
     assert "BROKEN" in history.list(history.plan()).stdout
 
 
-@pytest.mark.parametrize(("log_end", "gaps"), [(0.01, 0), (1, 1)])
+@pytest.mark.parametrize(
+    ("log_end", "gaps"), [pytest.param(0.01, 0, id="lags by seconds"), pytest.param(1, 1, id="has stopped")]
+)
 def test_a_log_that_has_stopped_is_a_gap_and_one_that_lags_by_seconds_is_not(history, log_end, gaps):
     history.ship(history.save(9), [log_end], writes=0)
     history.save(0, revision=99)
@@ -196,21 +208,29 @@ def test_a_log_that_has_stopped_is_a_gap_and_one_that_lags_by_seconds_is_not(his
 
 def test_an_unsigned_log_does_not_count_for_a_plan_that_requires_signatures(history):
     history.ship(history.save(9), [0], signed=False)
-    assert judge(history, "1h") == ""
-    assert judge(history, "1h", history.plan(**history.signed)) == "backup-too-old"
+    assert_verdict(history, "1h", PASSES)
+    assert_verdict(history, "1h", "backup-too-old", history.plan(**history.signed))
 
 
-@pytest.mark.parametrize(("writes", "since"), [(1, 8), (3, 6), (7, 2)])
+@pytest.mark.parametrize(
+    ("writes", "since"),
+    [
+        pytest.param(1, 8, id="frozen from the first segment"),
+        pytest.param(3, 6, id="frozen early"),
+        pytest.param(7, 2, id="frozen late"),
+    ],
+)
 def test_the_heartbeats_of_a_frozen_cluster_are_no_new_data(history, writes, since):
     history.ship(history.save(9), range(8, -1, -1), writes=writes)
     listed = history.json(history.plan())
     assert listed["restorable"]["latest"] == rfc3339(history.now)
     assert listed["unchanged_since"] == rfc3339(history.ago(since))
-    assert (judge(history, "1h"), judge(history, "10h")) == ("backup-too-old", "")
+    assert_verdict(history, "1h", "backup-too-old")
+    assert_verdict(history, "10h", PASSES)
     assert "FROZEN" in history.list(history.plan()).stdout
 
 
-@pytest.mark.parametrize("has_log", [False, True])
+@pytest.mark.parametrize("has_log", [pytest.param(False, id="without a log"), pytest.param(True, id="with a log")])
 def test_a_new_base_does_not_end_a_freeze(history, has_log):
     history.ship(history.save(9, cluster_id="a"), range(8, 0, -1), writes=2)
     base = history.save(0.5, cluster_id="a", revision=REVISION + 2)
@@ -225,7 +245,7 @@ def test_a_freeze_that_is_older_than_the_newest_metadata_files_is_dated(history)
     assert history.json(history.plan(), "--max-age=44h", code=3)["unchanged_since"] == rfc3339(history.ago(45))
 
 
-def push(history, data, hours):
+def assert_push_succeeds(history, data, hours):
     """Push a copy of a snapshot that was made so many hours ago."""
     file = history.home / "etcd.db"
     file.write_bytes(data)
@@ -235,69 +255,76 @@ def push(history, data, hours):
 
 
 def test_pushing_one_snapshot_without_leases_again_is_no_new_data(history):
-    push(history, DATA, 30)
+    assert_push_succeeds(history, DATA, 30)
     (doubt,) = history.json(history.shelf.url)["doubts"]
     assert "no Leases" in doubt
-    push(history, DATA, 0)
+    assert_push_succeeds(history, DATA, 0)
     listed = history.json(history.shelf.url, "--max-age=7h", code=3)
-    assert (listed["reference"], listed["unchanged_since"]) == ("backup-too-old", rfc3339(history.ago(30)))
+    assert listed["reference"] == "backup-too-old"
+    assert listed["unchanged_since"] == rfc3339(history.ago(30))
 
 
 def test_a_pushed_snapshot_with_leases_raises_no_doubt(history):
-    push(history, SAMPLE.read_bytes(), 0)
+    assert_push_succeeds(history, SAMPLE.read_bytes(), 0)
     assert history.json(history.shelf.url)["doubts"] == []
 
 
-@pytest.mark.parametrize("cluster_id", ["a", ""], ids=["saved", "pushed"])
+@pytest.mark.parametrize("cluster_id", [pytest.param("a", id="saved"), pytest.param("", id="pushed")])
 @pytest.mark.parametrize(
     ("revision_by_hours", "reference"),
     [
         pytest.param({2: 50, 1: 50, 0: 50}, "backup-too-old", id="frozen before all snapshots"),
         pytest.param({24: 40, 1: 50, 0: 50}, "backup-too-old", id="frozen among pruned snapshots"),
         pytest.param({3: 60, 1: 50, 0: 50}, "backup-too-old", id="frozen at older data"),
-        pytest.param({3: 40, 1: 50, 0: 50}, "", id="frozen recently"),
-        pytest.param({0: 50}, "", id="first snapshot"),
-        pytest.param({24: 40, 0.001: 50, 0: 50}, "", id="two snapshots between two writes"),
-        pytest.param({48: 50, 24: 60, 0: 50}, "", id="a revision comes again after a restore"),
+        pytest.param({3: 40, 1: 50, 0: 50}, PASSES, id="frozen recently"),
+        pytest.param({0: 50}, PASSES, id="first snapshot"),
+        pytest.param({24: 40, 0.001: 50, 0: 50}, PASSES, id="two snapshots between two writes"),
+        pytest.param({48: 50, 24: 60, 0: 50}, PASSES, id="a revision comes again after a restore"),
     ],
 )
 def test_frozen_data_passes_only_if_the_store_shows_a_recent_write(history, cluster_id, revision_by_hours, reference):
     for hours, revision in revision_by_hours.items():
         history.save(hours, cluster_id=cluster_id, revision=revision)
-    assert judge(history, "7h") == reference
+    assert_verdict(history, "7h", reference)
 
 
 @pytest.mark.parametrize(
     ("saved", "pushed", "reference"),
-    [([3], {}, ""), ([8], {}, "backup-too-old"), ([3, 2], {}, "backup-too-old"), ([3], OTHER_FILE, "backup-too-old")],
-    ids=["recent", "old", "saved twice", "no copy"],
+    [
+        pytest.param([3], {}, PASSES, id="recent"),
+        pytest.param([8], {}, "backup-too-old", id="old"),
+        pytest.param([3, 2], {}, "backup-too-old", id="saved twice"),
+        pytest.param([3], OTHER_FILE, "backup-too-old", id="no copy"),
+    ],
 )
 def test_a_pushed_copy_of_a_saved_snapshot_is_as_old_as_the_original(history, saved, pushed, reference):
     history.save(9, cluster_id="a", revision=40)
     for hours in saved:
         history.save(hours, cluster_id="a", revision=50)
     history.save(0, cluster_id="", revision=50, **pushed)
-    assert judge(history, "7h") == reference
+    assert_verdict(history, "7h", reference)
 
 
 def test_a_log_without_any_write_does_not_count_as_a_recent_backup(history):
     history.ship(history.save(2), [1, 0], writes=0)
-    assert judge(history, "100d") == "backup-too-old"
+    assert_verdict(history, "100d", "backup-too-old")
     assert "FROZEN" in history.list(history.plan()).stdout
 
 
 def test_a_member_without_a_leader_gives_no_newer_date(history):
     history.save(0, leaderless=True)
-    assert judge(history, "100d") == "backup-too-old"
+    assert_verdict(history, "100d", "backup-too-old")
     assert history.restore(history.plan())
     assert history.list(history.plan()).stdout.startswith("Restorable   unknown")
     history.save(5)
-    assert (judge(history, "4h"), judge(history, "6h")) == ("backup-too-old", "")
+    assert_verdict(history, "4h", "backup-too-old")
+    assert_verdict(history, "6h", PASSES)
 
 
 def test_a_log_from_the_future_gives_no_newer_date(history):
     history.ship(history.save(5), [-9])
-    assert (judge(history, "4h"), judge(history, "6h")) == ("backup-too-old", "")
+    assert_verdict(history, "4h", "backup-too-old")
+    assert_verdict(history, "6h", PASSES)
 
 
 def test_a_backup_plan_is_not_answered_with_another_cluster(history):
@@ -305,54 +332,59 @@ def test_a_backup_plan_is_not_answered_with_another_cluster(history):
     plan = make_backup_plan(
         history.home, name="prod", store={"url": history.shelf.url}, encrypt={"recipients": [PUBLIC]}
     ).file
-    assert (judge(history, "1h", plan), judge(history, "1h", history.shelf.url)) == ("backup-too-old", "")
+    assert_verdict(history, "1h", "backup-too-old", plan)
+    assert_verdict(history, "1h", PASSES, history.shelf.url)
 
 
 def test_another_tools_file_counts_and_is_named_as_unchecked(history, monkeypatch):
     history.save(50, identity=Identity(kube_system=True, uid="a"))
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
     (history.shelf.path / "etcd.db.gpg").write_bytes(b"no restore can open this")
-    assert judge(history, "2h") == "backup-too-old"
+    assert_verdict(history, "2h", "backup-too-old")
     (history.shelf.path / f"etcd-{history.ago(1):%Y%m%d-%H%M%S}.db").write_bytes(DATA)
-    assert judge(history, "2h") == "backup-too-old", "once it is read, it shows that it is not of this cluster"
+    assert_verdict(history, "2h", "backup-too-old")  # once it is read, it shows that it is not of this cluster
     kube_system = (2, b"/registry/namespaces/kube-system", b'{"metadata": {"uid": "a"}}')
     objects = [kube_system, (3, b"/registry/configmaps/kube-system/kubeadm-config", b"v")]
     put_file(history, "etcd-{}.db", 1, snapshot(keyspace(objects)))
-    assert judge(history, "2h") == ""
+    assert_verdict(history, "2h", PASSES)
     assert "another tool's files are unchecked" in history.list(history.plan()).stdout
-    assert judge(history, "2h", history.plan(**history.signed)) == "snapshot-not-signed"
+    assert_verdict(history, "2h", "snapshot-not-signed", history.plan(**history.signed))
 
 
 @pytest.mark.parametrize(
     ("name", "content"),
     [
-        ("etcd-20200101-000000.db", DATA),
-        ("etcd-20990101-000000.db", DATA),
-        ("etcd.db", SAMPLE.read_bytes()),
-        ("etcd.db", DATA[:-5000]),
-        ("etcd.db", b""),
+        pytest.param("etcd-20200101-000000.db", DATA, id="old name"),
+        pytest.param("etcd-20990101-000000.db", DATA, id="future name"),
+        pytest.param("etcd.db", SAMPLE.read_bytes(), id="old Leases"),
+        pytest.param("etcd.db", DATA[:-5000], id="truncated"),
+        pytest.param("etcd.db", b"", id="empty"),
     ],
-    ids=["old name", "future name", "old Leases", "truncated", "empty"],
 )
 def test_a_new_file_time_does_not_make_another_tools_file_recent(history, name, content):
     (history.shelf.path / name).write_bytes(content)
-    assert judge(history, "1h") == "backup-too-old"
+    assert_verdict(history, "1h", "backup-too-old")
 
 
 def test_another_tools_file_does_not_count_where_latest_cannot_tell_its_cluster(history):
     own = history.save(50)
     (history.shelf.path / f"etcd-{history.ago(1):%Y%m%d-%H%M%S}.db").write_bytes(DATA)
-    assert history.restore(history.plan())[0] == history.json(history.plan())["latest_source"] == own.name
-    assert judge(history, "2h") == "backup-too-old"
+    assert history.restore(history.plan())[0] == own.name
+    assert history.json(history.plan())["latest_source"] == own.name
+    assert_verdict(history, "2h", "backup-too-old")
 
 
-@pytest.mark.parametrize(("written", "reference"), [(0, ""), (3, "backup-too-old")])
+@pytest.mark.parametrize(
+    ("written", "reference"),
+    [pytest.param(0, PASSES, id="just written"), pytest.param(3, "backup-too-old", id="written too long ago")],
+)
 def test_a_name_in_local_time_is_not_from_the_future(history, written, reference):
     file = history.shelf.path / f"etcd-{history.ago(written - 9):%Y%m%d-%H%M%S}.db"
     file.write_bytes(DATA)
     os.utime(file, (0, history.ago(written).timestamp()))
-    assert history.restore(history.plan())[0] == history.json(history.plan())["latest_source"] == file.name
-    assert judge(history, "2h") == reference
+    assert history.restore(history.plan())[0] == file.name
+    assert history.json(history.plan())["latest_source"] == file.name
+    assert_verdict(history, "2h", reference)
 
 
 @pytest.mark.parametrize("name", ["etcd.db.part", "etcd.db.gz.tmp"])
@@ -361,12 +393,15 @@ def test_the_leftover_of_a_failed_save_does_not_count_as_a_backup_without_being_
     (history.shelf.path / name).write_bytes(DATA[:9000])
     with pytest.raises(RunbookError):
         history.restore(history.plan())
-    assert judge(history, "2h") == "backup-too-old"
+    assert_verdict(history, "2h", "backup-too-old")
 
 
 @pytest.mark.parametrize(
     ("files", "doubt"),
-    [(["etcd.db"], "Copying a file resets that time"), (["a/etcd-{}.db", "b/etcd-{}.db"], "several folders")],
+    [
+        pytest.param(["etcd.db"], "Copying a file resets that time", id="no date in the name"),
+        pytest.param(["a/etcd-{}.db", "b/etcd-{}.db"], "several folders", id="several folders"),
+    ],
 )
 def test_a_guess_about_another_tools_file_is_named(history, monkeypatch, files, doubt):
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
@@ -389,11 +424,19 @@ def test_the_log_of_a_later_release_is_not_called_broken(history):
     last.write_bytes(re.sub(rb"/v\d+", b"/v99", last.read_bytes(), count=1))
     with pytest.raises(RunbookError) as refusal:
         history.restore(history.plan())
-    assert judge(history, "2h") == refusal.value.reference == "later-release"
+    assert refusal.value.reference == "later-release"
+    assert_verdict(history, "2h", "later-release")
     assert "broken" not in history.list(history.plan(), "--max-age=2h", code=3).output.lower()
 
 
-@pytest.mark.parametrize("source", ["member://freshest", "/srv/etcd.db", "host://m1/srv/etcd.db"])
+@pytest.mark.parametrize(
+    "source",
+    [
+        pytest.param("member://freshest", id="a member"),
+        pytest.param("/srv/etcd.db", id="a local file"),
+        pytest.param("host://m1/srv/etcd.db", id="a file on a host"),
+    ],
+)
 def test_a_source_without_a_store_is_a_usage_error(history, source):
     plan = history.plan(source)
     plan.write_text(plan.read_text().replace("    identityFile: age\n", ""))
@@ -401,7 +444,7 @@ def test_a_source_without_a_store_is_a_usage_error(history, source):
 
 
 def test_a_plan_that_leaves_the_log_out_is_told_so(history):
-    with_log(history)
+    store_log(history)
     assert history.json(history.plan())["warnings"] == []
     assert "may be older" in history.json(history.plan(f"{history.shelf.url}?latest=verified"))["warnings"][0]
 
@@ -435,41 +478,41 @@ MISSED_TARGET = Unverified("too slow", reference="drill-target-missed")
 @pytest.mark.parametrize(
     ("newest_first", "reference"),
     [
-        ([FAILED, None], "last-drill-failed"),
-        ([None, FAILED], ""),
-        ([COULD_NOT_RUN, COULD_NOT_RUN, FAILED], "last-drill-failed"),
-        ([COULD_NOT_RUN, None, FAILED], ""),
-        ([COULD_NOT_RUN], ""),
-        ([MISSED_TARGET, FAILED], ""),
+        pytest.param([FAILED, None], "last-drill-failed", id="failed after a pass"),
+        pytest.param([None, FAILED], PASSES, id="passed after a failure"),
+        pytest.param([COULD_NOT_RUN, COULD_NOT_RUN, FAILED], "last-drill-failed", id="could not run since a failure"),
+        pytest.param([COULD_NOT_RUN, None, FAILED], PASSES, id="could not run since a pass"),
+        pytest.param([COULD_NOT_RUN], PASSES, id="could never run"),
+        pytest.param([MISSED_TARGET, FAILED], PASSES, id="missed its target after a failure"),
     ],
 )
 def test_the_check_fails_until_a_drill_passes_again(history, newest_first, reference):
     history.save(1)
     for hours, error in enumerate(newest_first, 1):
         write_evidence(history, "prod", hours, error)
-    assert judge(history, "2h") == reference
+    assert_verdict(history, "2h", reference)
 
 
 @pytest.mark.parametrize(
     ("hours_result_interval", "reference"),
     [
-        pytest.param([(47, None, 24)], "", id="one drill was missed"),
+        pytest.param([(47, None, 24)], PASSES, id="one drill was missed"),
         pytest.param([(49, None, 24)], "drill-overdue", id="two drills were missed"),
-        pytest.param([(900, None, 0)], "", id="no drill was ever scheduled"),
+        pytest.param([(900, None, 0)], PASSES, id="no drill was ever scheduled"),
         pytest.param([(1, COULD_NOT_RUN, 24), (49, None, 24)], "drill-overdue", id="drills can no longer run"),
-        pytest.param([(1, COULD_NOT_RUN, 24), (25, None, 24)], "", id="one drill could not run"),
+        pytest.param([(1, COULD_NOT_RUN, 24), (25, None, 24)], PASSES, id="one drill could not run"),
         pytest.param([(1, COULD_NOT_RUN, 24)], "drill-overdue", id="no drill could ever run"),
-        pytest.param([(1, MISSED_TARGET, 24), (99, None, 24)], "", id="a missed target counts as passed"),
-        pytest.param([(1, None, 0), (99, None, 24)], "", id="a drill by hand counts"),
+        pytest.param([(1, MISSED_TARGET, 24), (99, None, 24)], PASSES, id="a missed target counts as passed"),
+        pytest.param([(1, None, 0), (99, None, 24)], PASSES, id="a drill by hand counts"),
         pytest.param([(49, None, 0), (99, None, 24)], "drill-overdue", id="a drill by hand does not end the schedule"),
-        pytest.param([(49, None, 168), (99, None, 24)], "", id="the newest interval counts"),
+        pytest.param([(49, None, 168), (99, None, 24)], PASSES, id="the newest interval counts"),
     ],
 )
 def test_the_check_fails_if_scheduled_drills_have_stopped_passing(history, hours_result_interval, reference):
     history.save(1)
     for hours, error, every_hours in hours_result_interval:
         write_evidence(history, "prod", hours, error, every_hours)
-    assert judge(history, "2h") == reference
+    assert_verdict(history, "2h", reference)
 
 
 def test_a_failed_drill_names_its_cause_and_does_not_pass_once_its_evidence_is_damaged(history):
@@ -477,12 +520,13 @@ def test_a_failed_drill_names_its_cause_and_does_not_pass_once_its_evidence_is_d
     write_evidence(history, "prod", 9)
     evidence = write_evidence(history, "prod", 5, FAILED)
     refusal = history.json(history.plan(), "--max-age=2h", code=3)
-    assert ("no key fits" in refusal["error"], refusal["next"]) == (True, ["runbook drill BACKUP-PLAN"])
+    assert "no key fits" in refusal["error"]
+    assert refusal["next"] == ["runbook drill BACKUP-PLAN"]
     evidence.write_text("rot")
-    assert judge(history, "2h") == "last-drill-unknown"
+    assert_verdict(history, "2h", "last-drill-unknown")
 
 
-def noise(size):
+def make_noise(size):
     return hashlib.shake_128().digest(size)
 
 
@@ -495,17 +539,16 @@ def put_file(history, name, hours, content):
 @pytest.mark.parametrize(
     ("name", "content"),
     [
-        ("kubernetes-pki-{}.tar.gz", gzip.compress(noise(30_000))),
-        ("etcd-{}.tar.gz", gzip.compress(bytes(10240))),
-        ("etcd-{}.db", DATA[:-5000]),
-        ("etcd-{}.db", noise(len(DATA))),
-        ("etcd-{}.db.age", b"age-encryption.org/v1\n" + noise(200)),
-        ("etcd-{}.db.gpg", bytes(len(DATA))),
-        ("kubernetes-pki-{}.tar.gz.gpg", noise(30_000)),
+        pytest.param("kubernetes-pki-{}.tar.gz", gzip.compress(make_noise(30_000)), id="keys"),
+        pytest.param("etcd-{}.tar.gz", gzip.compress(bytes(10240)), id="empty archive"),
+        pytest.param("etcd-{}.db", DATA[:-5000], id="truncated"),
+        pytest.param("etcd-{}.db", make_noise(len(DATA)), id="garbage"),
+        pytest.param("etcd-{}.db.age", b"age-encryption.org/v1\n" + make_noise(200), id="tiny and encrypted"),
+        pytest.param("etcd-{}.db.gpg", bytes(len(DATA)), id="zeros"),
+        pytest.param("kubernetes-pki-{}.tar.gz.gpg", make_noise(30_000), id="encrypted keys"),
     ],
-    ids=["keys", "empty archive", "truncated", "garbage", "tiny and encrypted", "zeros", "encrypted keys"],
 )
-@pytest.mark.parametrize("budget", [0, 1 << 20], ids=["remote", "local"])
+@pytest.mark.parametrize("budget", [pytest.param(0, id="remote"), pytest.param(1 << 20, id="local")])
 def test_a_new_file_that_is_no_snapshot_does_not_hide_that_backups_have_stopped(
     history, monkeypatch, name, content, budget
 ):
@@ -514,7 +557,7 @@ def test_a_new_file_that_is_no_snapshot_does_not_hide_that_backups_have_stopped(
     assert history.json(history.plan(), "--max-age=2h", code=3)["restorable"] is None
     good = put_file(history, "etcd-{}.db", 40, DATA)
     assert history.json(history.plan(), "--max-age=2h", code=3)["latest_source"] == good.name
-    assert judge(history, "41h") == ""
+    assert_verdict(history, "41h", PASSES)
 
 
 def test_only_the_newest_snapshot_is_read_and_no_copy_is_kept(history, monkeypatch):
@@ -540,15 +583,20 @@ def test_a_file_that_the_store_refuses_does_not_count(history, monkeypatch):
 
 @pytest.mark.parametrize(
     ("name", "start"),
-    [("etcd-{}.db.age", b"age-encryption.org/v1\n"), ("etcd-{}.db.gpg", b""), ("snap-{}", b"Salted__")],
+    [
+        pytest.param("etcd-{}.db.age", b"age-encryption.org/v1\n", id="age"),
+        pytest.param("etcd-{}.db.gpg", b"", id="gpg"),
+        pytest.param("snap-{}", b"Salted__", id="openssl"),
+    ],
 )
-@pytest.mark.parametrize("budget", [0, 1 << 20], ids=["remote", "local"])
+@pytest.mark.parametrize("budget", [pytest.param(0, id="remote"), pytest.param(1 << 20, id="local")])
 def test_an_encrypted_snapshot_counts_by_its_date_and_is_named_as_unchecked(history, monkeypatch, name, start, budget):
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", budget)
-    put_file(history, name, 3, start + noise(len(DATA)))
-    assert judge(history, "2h") == "backup-too-old"
+    put_file(history, name, 3, start + make_noise(len(DATA)))
+    assert_verdict(history, "2h", "backup-too-old")
     listed = history.json(history.plan(), "--max-age=4h")
-    assert ("unchecked" in listed["doubts"][0], listed["backups"][0]["good"]) == (True, False)
+    assert "unchecked" in listed["doubts"][0]
+    assert listed["backups"][0]["good"] is False
 
 
 def test_the_screen_begins_with_the_answer_and_fits_80_columns(history):
@@ -567,13 +615,19 @@ def test_the_screen_begins_with_the_answer_and_fits_80_columns(history):
     assert listed["restorable"] == {"earliest": rfc3339(history.ago(200)), "latest": rfc3339(history.ago(0.5))}
     first_moment = history.ago(10) + timedelta(seconds=1)
     assert listed["log_gaps"] == [{"from": rfc3339(history.ago(20)), "to": rfc3339(first_moment)}]
-    assert (len(listed["log_periods"]), text.count("GAP")) == (2, 1)
+    assert len(listed["log_periods"]) == 2
+    assert text.count("GAP") == 1
 
 
 @pytest.mark.parametrize(
     ("older_logs", "segments", "extra"),
-    [(0, 0, 0), (0, 1, 0), (7, 40, 0), (7, 1, 2 * 7), (7, 0, 2 * 7)],
-    ids=["no log", "first log", "long newest log", "new base", "newest snapshot without a log"],
+    [
+        pytest.param(0, 0, 0, id="no log"),
+        pytest.param(0, 1, 0, id="first log"),
+        pytest.param(7, 40, 0, id="long newest log"),
+        pytest.param(7, 1, 2 * 7, id="new base"),
+        pytest.param(7, 0, 2 * 7, id="newest snapshot without a log"),
+    ],
 )
 def test_a_large_store_costs_no_more_than_latest_but_for_the_ends_of_older_logs(
     history, monkeypatch, older_logs, segments, extra
@@ -595,7 +649,8 @@ def test_a_large_store_costs_no_more_than_latest_but_for_the_ends_of_older_logs(
         assert len(mock.requests) <= for_latest + extra
         assert "add --all to list" in text
         assert text.count("GAP") == older_logs
-        assert len(history.json(plan)["snapshots"]) == history.list(plan, "--all").stdout.count("\n+ ") == 200
+        assert len(history.json(plan)["snapshots"]) == 200
+        assert history.list(plan, "--all").stdout.count("\n+ ") == 200
 
 
 @pytest.mark.parametrize("seed", range(12))

@@ -28,8 +28,10 @@ NOTES = (
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("shell", ["bash --norc -i", "zsh -f -i"])
-@pytest.mark.parametrize("columns", [0, 20, 80])
+@pytest.mark.parametrize("shell", [pytest.param("bash --norc -i", id="bash"), pytest.param("zsh -f -i", id="zsh")])
+@pytest.mark.parametrize(
+    "columns", [pytest.param(0, id="unwrapped"), pytest.param(20, id="narrow"), pytest.param(80, id="usual width")]
+)
 def test_only_the_commands_run(shell, columns, tmp_path):
     lines = ['record() { echo "$*" >> calls; }', "{"]
     for number, note in enumerate(NOTES):
@@ -44,7 +46,15 @@ def test_only_the_commands_run(shell, columns, tmp_path):
     assert [path.name for path in tmp_path.iterdir()] == ["calls"]
 
 
-@pytest.mark.parametrize("command", ["a && b; c (d)", "ssh cp1 'a; b'", 'echo "$A"', """echo "$A" 'b'"""])
+@pytest.mark.parametrize(
+    "command",
+    [
+        pytest.param("a && b; c (d)", id="operators"),
+        pytest.param("ssh cp1 'a; b'", id="single quotes"),
+        pytest.param('echo "$A"', id="double quotes"),
+        pytest.param("""echo "$A" 'b'""", id="both kinds of quotes"),
+    ],
+)
 def test_a_command_in_a_note_stays_whole(command):
     assert shlex.split(comment(f"the host's turn; type `{command}`"))[-1] == command
 
@@ -69,7 +79,7 @@ PROGRAMS = {
 }
 
 
-def next_steps_in(tree):
+def find_next_steps(tree):
     for call in ast.walk(tree):
         if isinstance(call, ast.Call):
             if getattr(call.func, "id", "") in ("NextStep", "RepeatCommand"):
@@ -83,7 +93,7 @@ def next_steps_in(tree):
 def test_a_next_step_is_a_command_or_marked_as_prose():
     sentences = []
     for path in Path(runbook.__file__).parent.rglob("*.py"):
-        for step in next_steps_in(ast.parse(path.read_text())):
+        for step in find_next_steps(ast.parse(path.read_text())):
             start = step.values[0] if isinstance(step, ast.JoinedStr) else step
             if isinstance(start, ast.Constant) and start.value and start.value.split()[0] not in PROGRAMS:
                 sentences.append(f"{path.name}:{step.lineno}")
