@@ -23,7 +23,7 @@ from tests.support.running_clusters import judge_alone, plan_restoring, serve
 OURS, THEIRS = authority(), authority()
 
 
-def plan_by_date(directory, published_ca):
+def build_plan_by_date(directory, published_ca):
     keys = real_cluster_keys() | {f"/registry{PUBLISHED_CAS_KEY}".encode(): published_ca.encode()}
     plan = plan_restoring(keys, directory)
     return plan.with_snapshot(replace(plan.snapshot, by_date="etcd.db"))
@@ -47,7 +47,7 @@ def lose_leader(target, command, result):
     ],
 )
 def test_without_etcd_the_ca_decides(published_ca, severity, tmp_path):
-    assert judge(plan_by_date(tmp_path, published_ca), no_etcd()) == [severity]
+    assert judge(build_plan_by_date(tmp_path, published_ca), no_etcd()) == [severity]
 
 
 @pytest.mark.parametrize(
@@ -55,7 +55,7 @@ def test_without_etcd_the_ca_decides(published_ca, severity, tmp_path):
     [pytest.param("m1", Severity.WARNS, id="our member"), pytest.param("elsewhere", Severity.BLOCKS, id="another")],
 )
 def test_without_a_ca_the_members_decide(member, severity, tmp_path, monkeypatch):
-    plan = plan_by_date(tmp_path, "")
+    plan = build_plan_by_date(tmp_path, "")
     read = replace(content.read(plan.snapshot.path), members=(SnapshotMember("1", member, ()),))
     monkeypatch.setattr(snapshot_content, "read_snapshot_content", lambda *_: read)
     assert judge(plan, no_etcd()) == [severity]
@@ -70,18 +70,29 @@ def test_without_a_ca_the_members_decide(member, severity, tmp_path, monkeypatch
     ],
 )
 def test_the_uid_of_an_etcd_without_quorum_decides(published_ca, running, severity, tmp_path):
-    assert judge(plan_by_date(tmp_path, published_ca), serve(running), lose_leader) == [severity]
+    assert judge(build_plan_by_date(tmp_path, published_ca), serve(running), lose_leader) == [severity]
 
 
 def test_an_installed_cluster_that_serves_is_left_to_the_check_of_its_use(tmp_path):
-    assert judge(plan_by_date(tmp_path, THEIRS), serve(real_cluster_keys(OTHER_UID))) == []
+    assert judge(build_plan_by_date(tmp_path, THEIRS), serve(real_cluster_keys(OTHER_UID))) == []
 
 
 @pytest.mark.parametrize(
     ("etcd_ca", "runs_as"),
-    [(Paths.etcd_ca, RunsAs()), ("/etc/ssl/etcd/ssl/ca.pem", RunsAs("systemd", etcd_unit="etcd.service"))],
+    [
+        pytest.param(Paths.etcd_ca, RunsAs(), id="etcd in a static pod"),
+        pytest.param(
+            "/etc/ssl/etcd/ssl/ca.pem", RunsAs("systemd", etcd_unit="etcd.service"), id="etcd as a systemd unit"
+        ),
+    ],
 )
-@pytest.mark.parametrize("kubeconfig", [Paths.kubeconfig, "/root/.kube/config"])
+@pytest.mark.parametrize(
+    "kubeconfig",
+    [
+        pytest.param(Paths.kubeconfig, id="the default kubeconfig"),
+        pytest.param("/root/.kube/config", id="a kubeconfig elsewhere"),
+    ],
+)
 def test_the_ca_is_found_wherever_the_kubeconfig_is(kubeconfig, etcd_ca, runs_as):
     node = replace(PLAN.nodes[0], paths=Paths(kubeconfig=kubeconfig, etcd_ca=etcd_ca))
     target = Target(replace(PLAN, nodes=(node,), runs_as=runs_as), RunInputs(), node)

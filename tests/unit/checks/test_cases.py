@@ -61,7 +61,7 @@ ELSEWHERE = {
 @pytest.mark.parametrize("path", CASES, ids=lambda path: f"{path.parent.name}/{path.stem}")
 def test_each_case_is_reported_by_its_check_with_the_recorded_wording(path: Path) -> None:
     hosts: dict[str, list[str]] = defaultdict(list)
-    for finding in verified(path):
+    for finding in require_expected_findings(path):
         saw, do = (VARIES.sub("…", text) for text in (finding.saw, finding.do))
         hosts[mask_times(f"{finding.severity}: {saw}\n  do: {do}")].append(finding.host or "plan")
     golden(*(f"{', '.join(names)} {text}" for text, names in hosts.items()))
@@ -71,17 +71,17 @@ def test_each_case_is_reported_by_its_check_with_the_recorded_wording(path: Path
 @pytest.mark.parametrize(
     ("name", "rank"),
     [
-        ("api-server-manifest/etcd-of-another-host", Rank.MINOR),
-        ("api-server-manifest/other-prefix", Rank.DATA),
-        ("snapshots-cluster/other-ca", Rank.OTHER_CLUSTER),
+        pytest.param("api-server-manifest/etcd-of-another-host", Rank.MINOR, id="the etcd of another host is minor"),
+        pytest.param("api-server-manifest/other-prefix", Rank.DATA, id="another prefix concerns the data"),
+        pytest.param("snapshots-cluster/other-ca", Rank.OTHER_CLUSTER, id="another CA means another cluster"),
     ],
 )
 def test_the_rank_of_a_warning_depends_on_the_fault(name: str, rank: Rank) -> None:
     (path,) = [path for path in CASES if f"{path.parent.name}/{path.stem}" == name]
-    assert [finding.rank for finding in verified(path)] == [rank]
+    assert [finding.rank for finding in require_expected_findings(path)] == [rank]
 
 
-def verified(path: Path) -> list[Finding]:
+def require_expected_findings(path: Path) -> list[Finding]:
     """Compare the findings with the case, and return those of its check."""
     reference = path.parent.name
     assert reference in CHECKS, f"{path}: no check has the reference {reference}"
@@ -126,7 +126,7 @@ def test_the_example_in_contributing_md(tmp_path: Path) -> None:
     path = tmp_path / "kubelet-active" / "example.yaml"
     path.parent.mkdir()
     path.write_text(text.partition("# Add a check")[2].partition("```yaml\n")[2].partition("```")[0])
-    verified(path)
+    require_expected_findings(path)
 
 
 @pytest.mark.slow
@@ -137,11 +137,9 @@ def test_all_hosts_are_reported_at_once(name: str) -> None:
     case, plan = read_case(CASES_DIR / f"{name}.yaml")
     case.hosts = {node.name: case.hosts["m2"] for node in plan.nodes}
     reported_findings = not_ok(findings(case.change, plan=plan))
-    assert [finding.host for finding in reported_findings if of_check(finding.check) == name.partition("/")[0]] == [
-        "m1",
-        "m2",
-        "m3",
-    ]
+    reference = name.partition("/")[0]
+    hosts = [finding.host for finding in reported_findings if of_check(finding.check) == reference]
+    assert hosts == ["m1", "m2", "m3"]
 
 
 def test_a_command_that_no_check_sends_is_named(tmp_path: Path) -> None:
@@ -149,10 +147,13 @@ def test_a_command_that_no_check_sends_is_named(tmp_path: Path) -> None:
     path.parent.mkdir()
     path.write_text("hosts: {m2: {answers: {unam -m: {out: inactive, code: 3}}}}\n")
     with pytest.raises(AssertionError, match=r"no check sends unam -m \(on m2\).*uname -m"):
-        verified(path)
+        require_expected_findings(path)
 
 
-@pytest.mark.parametrize("words", [("lsmod", "-x"), ("sh", "-c", Script("TOY", "lsmod"))])
+@pytest.mark.parametrize(
+    "words",
+    [pytest.param(("lsmod", "-x"), id="a program"), pytest.param(("sh", "-c", Script("TOY", "lsmod")), id="a script")],
+)
 def test_a_question_without_a_healthy_answer_says_where_to_add_it(words: tuple[str, ...]) -> None:
     with pytest.raises(AssertionError, match=r"(lsmod -x|TOY); .*healthy_cluster\.py"):
         healthy_answer(Target(PLAN, RUN_INPUTS, PLAN.nodes[0]), Command(words, changes=False))

@@ -39,7 +39,7 @@ from tests.support.running_clusters import plan_restoring, serve
 END = 1_800_000_000
 
 
-def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
+def run_check(check: str, plan: Plan, *changes: Change) -> list[Finding]:
     return [finding for finding in findings(*changes, plan=plan) if finding.check == check]
 
 
@@ -47,23 +47,39 @@ def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
 @pytest.mark.parametrize(
     ("snapshot", "running", "state"),
     [
-        (real_cluster_keys(), real_cluster_keys(), "healthy"),
-        (real_cluster_keys(), without_keys(real_cluster_keys(), CONFIG), "healthy"),
-        (without_keys(real_cluster_keys(), CONFIG), without_keys(real_cluster_keys(), CONFIG), "healthy"),
-        (real_cluster_keys(), empty_cluster_keys(), EMPTY),
-        (real_cluster_keys(), {}, EMPTY),
-        (empty_cluster_keys(), empty_cluster_keys(), EMPTY),
-        (real_cluster_keys(), real_cluster_keys(OTHER_UID), OTHER),
-        (without_keys(real_cluster_keys(), CONFIG), empty_cluster_keys(), OTHER),
+        pytest.param(real_cluster_keys(), real_cluster_keys(), "healthy", id="the same cluster"),
+        pytest.param(
+            real_cluster_keys(),
+            without_keys(real_cluster_keys(), CONFIG),
+            "healthy",
+            id="the running cluster lacks kubeadm's ConfigMap",
+        ),
+        pytest.param(
+            without_keys(real_cluster_keys(), CONFIG),
+            without_keys(real_cluster_keys(), CONFIG),
+            "healthy",
+            id="both lack kubeadm's ConfigMap",
+        ),
+        pytest.param(real_cluster_keys(), empty_cluster_keys(), EMPTY, id="started empty"),
+        pytest.param(real_cluster_keys(), {}, EMPTY, id="no keys at all"),
+        pytest.param(empty_cluster_keys(), empty_cluster_keys(), EMPTY, id="both are empty"),
+        pytest.param(real_cluster_keys(), real_cluster_keys(OTHER_UID), OTHER, id="another UID"),
+        pytest.param(
+            without_keys(real_cluster_keys(), CONFIG),
+            empty_cluster_keys(),
+            OTHER,
+            id="an empty cluster and a snapshot without kubeadm's ConfigMap",
+        ),
     ],
 )
 def test_only_the_snapshots_cluster_is_healthy(tmp_path: Path, snapshot: Keys, running: Keys, state: str) -> None:
-    (finding,) = of("RestoreNeeded", plan_restoring(snapshot, tmp_path), serve(running))
-    assert (finding.severity, finding.data["state"]) == (Severity.WARNS, state)
+    (finding,) = run_check("RestoreNeeded", plan_restoring(snapshot, tmp_path), serve(running))
+    assert finding.severity == Severity.WARNS
+    assert finding.data["state"] == state
 
 
 def test_one_empty_member_is_named(tmp_path: Path) -> None:
-    (finding,) = of(
+    (finding,) = run_check(
         "RestoreNeeded",
         plan_restoring(real_cluster_keys(), tmp_path),
         serve(real_cluster_keys()),
@@ -73,7 +89,7 @@ def test_one_empty_member_is_named(tmp_path: Path) -> None:
 
 
 def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
-    def prefixed(target: Target, command: Command, result: Result) -> Result:
+    def add_prefix_flag(target: Target, command: Command, result: Result) -> Result:
         if manifest_files.READ_SCRIPT not in command.unmasked_argv():
             return result
         files = four_manifests(target.node)
@@ -83,7 +99,7 @@ def test_the_prefix_is_the_api_servers(tmp_path: Path) -> None:
         return Result(0, manifests_output(files | {"kube-apiserver.yaml": api}))
 
     keys = {key.replace(b"/registry", b"/k8s"): value for key, value in real_cluster_keys().items()}
-    (finding,) = of("RestoreNeeded", plan_restoring(keys, tmp_path), serve(keys), prefixed)
+    (finding,) = run_check("RestoreNeeded", plan_restoring(keys, tmp_path), serve(keys), add_prefix_flag)
     assert finding.data["state"] == "healthy"
 
 
@@ -91,39 +107,47 @@ def test_a_warning_of_the_selection_stands_before_the_question() -> None:
     source = replace(
         PLAN.snapshot, store=StoreLocation("s3://bucket"), warnings=(ChoiceWarning("newer-log", "a", "b"),)
     )
-    (finding,) = of("SnapshotChoice", replace(PLAN, snapshot=source))
-    assert (finding.severity, finding.data) == (Severity.WARNS, {"id": "newer-log", "empty": False})
+    (finding,) = run_check("SnapshotChoice", replace(PLAN, snapshot=source))
+    assert finding.severity == Severity.WARNS
+    assert finding.data == {"id": "newer-log", "empty": False}
     assert finding.rank is Rank.NEWER_DATA
+
+
+def format_last_write(at: int | None) -> str:
+    return "" if at is None else f"{at}\n"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("written", "revision", "hosts"),
-    [(f"{END + 3600}\n", 51, ["m2"]), (f"{END + 5}\n", 51, None), ("", 51, None), (f"{END + 3600}\n", LIVING, None)],
+    ("written_at", "revision", "hosts"),
+    [
+        pytest.param(END + 3600, 51, ["m2"], id="a member wrote long after the log ends"),
+        pytest.param(END + 5, 51, None, id="a member wrote seconds after the log ends"),
+        pytest.param(None, 51, None, id="the last write is unknown"),
+        pytest.param(END + 3600, LIVING, None, id="the log has the revision of the members"),
+    ],
 )
-def test_a_log_that_ends_long_before_a_members(written: str, revision: int, hosts: list[str] | None) -> None:
-    def wrote(target: Target, command: Command, result: Result) -> Result:
-        return (
-            Result(0, written)
-            if target.name == "m2" and newest_data.LAST_WRITE_SCRIPT in command.unmasked_argv()
-            else result
-        )
+def test_a_log_that_ends_long_before_a_members(written_at: int | None, revision: int, hosts: list[str] | None) -> None:
+    def report_last_write(target: Target, command: Command, result: Result) -> Result:
+        is_asked = target.name == "m2" and newest_data.LAST_WRITE_SCRIPT in command.unmasked_argv()
+        return Result(0, format_last_write(written_at)) if is_asked else result
 
     account = {"revision": revision, "notes": [{"id": "followed", "saw": "", "do": "", "data": {"end": rfc3339(END)}}]}
     source = replace(
         PLAN.snapshot, recovery=Recovery(base="s3://bucket", from_store=True), recovery_report=RecoveryReport(**account)
     )
-    (finding,) = of("FollowedLogEnd", replace(PLAN, snapshot=source), wrote)
-    assert (finding.data.get("hosts"), finding.severity) == (hosts, Severity.WARNS if hosts else Severity.OK)
+    (finding,) = run_check("FollowedLogEnd", replace(PLAN, snapshot=source), report_last_write)
+    assert finding.data.get("hosts") == hosts
+    assert finding.severity == (Severity.WARNS if hosts else Severity.OK)
 
 
 @pytest.mark.slow
 def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
     plan = plan_restoring(real_cluster_keys(), tmp_path)
     elected = replace(plan, snapshot=replace(plan.snapshot, recovery=Recovery("freshest")))
-    plans = (plan, replace(plan, text=f"# {CHOSEN_BY_TRIAGE}".encode()))
-    advice = [of("RestoreNeeded", each_plan, serve(empty_cluster_keys()))[0].do for each_plan in plans]
-    assert ["runbook triage" in text for text in advice] == [True, False]
+    chosen_by_triage = replace(plan, text=f"# {CHOSEN_BY_TRIAGE}".encode())
+    assert "runbook triage" in run_check("RestoreNeeded", plan, serve(empty_cluster_keys()))[0].do
+    assert "runbook triage" not in run_check("RestoreNeeded", chosen_by_triage, serve(empty_cluster_keys()))[0].do
     assert elected.was_compared_with_disks
 
 
@@ -140,8 +164,7 @@ def test_a_running_member_outside_the_plan_blocks_also_if_the_first_answer_is_la
         )
 
     reported_findings = findings(change, plan=replace(PLAN, nodes=PLAN.nodes[:2]))
-    assert [
-        "m3" in finding.saw
-        for finding in reported_findings
-        if finding.check == "Members" and finding.severity is Severity.BLOCKS
-    ] == [True]
+    (refusal,) = [
+        finding for finding in reported_findings if finding.check == "Members" and finding.severity is Severity.BLOCKS
+    ]
+    assert "m3" in refusal.saw

@@ -31,16 +31,16 @@ from tests.support.healthy_findings import findings_of_check
 from tests.support.snapshot_file import keyspace, snapshot, text
 
 
-def job(*conditions: tuple[bytes, bytes]) -> bytes:
+def encode_job(*conditions: tuple[bytes, bytes]) -> bytes:
     """As an API server stores it. The status follows a specification that is longer than a page."""
     status = b"".join(text(1, text(1, kind) + text(2, holds)) for kind, holds in conditions)
     return b"k8s\0" + text(2, text(1, text(1, b"name")) + text(2, b"x" * 5000) + text(3, status))
 
 
 STORED = {
-    "jobs shop/running": job(),
-    "jobs shop/suspended": job((b"Suspended", b"True"), (b"Complete", b"False")),
-    "jobs shop/complete": job((b"SuccessCriteriaMet", b"True"), (b"Complete", b"True")),
+    "jobs shop/running": encode_job(),
+    "jobs shop/suspended": encode_job((b"Suspended", b"True"), (b"Complete", b"False")),
+    "jobs shop/complete": encode_job((b"SuccessCriteriaMet", b"True"), (b"Complete", b"True")),
     "jobs shop/failed": b'{"status": {"conditions": [{"type": "Failed", "status": "True"}]}}',
     "jobs shop/encrypted": b"k8s:enc:aescbc:v1:key:...",
     "cronjobs shop/nightly": b"v",
@@ -63,17 +63,22 @@ def plan(tmp_path: Path) -> Plan:
     return replace(PLAN, snapshot=Snapshot(str(path), path), verify=Verify())
 
 
-def serves(objects: dict[str, tuple[int, int]], revision: int = 99) -> Change:
+def serve_keys(
+    objects: dict[str, tuple[int, int]], revision: int = 99, *, host: str = "m1", member_id: int = 1
+) -> Change:
     rows = [name.replace(" ", f" {create} {mod} ", 1) for name, (create, mod) in objects.items()]
-    return change_answer(
-        key_listing.LIST_SCRIPT, fixed_answer("\n".join(["plain", *rows, f"page {revision} 1 end 1 x"])), on="m1"
-    )
+    text = "\n".join(["plain", *rows, f"page {revision} {member_id} end 1 x"])
+    return change_answer(key_listing.LIST_SCRIPT, fixed_answer(text), on=host)
 
 
-DEAD = change_answer(key_listing.LIST_SCRIPT, fixed_answer("plain\nfailed no answer\n"), on="")
+def fail_listing(reason: str) -> Change:
+    return change_answer(key_listing.LIST_SCRIPT, fixed_answer(f"plain\nfailed {reason}\n"), on="")
 
 
-def named(plan: Plan, *changes: Change) -> dict[str, list[str]]:
+DEAD = fail_listing("no answer")
+
+
+def list_named_objects(plan: Plan, *changes: Change) -> dict[str, list[str]]:
     return {
         finding.data["about"]: finding.data["names"]
         for finding in findings_of_check("WhatIsLost", plan, *changes)
@@ -81,32 +86,38 @@ def named(plan: Plan, *changes: Change) -> dict[str, list[str]]:
     }
 
 
-def built(plan: Plan, account: RecoveryReport, **how: Any) -> Plan:
+def build_recovery_plan(plan: Plan, account: RecoveryReport, **how: Any) -> Plan:
     source = replace(plan.snapshot, recovery=Recovery(**how), recovery_report=account)
     return replace(plan, snapshot=source)
 
 
 def test_nothing_is_named_if_nothing_has_changed(plan: Plan) -> None:
-    assert named(plan, serves(UNCHANGED)) == {}
+    assert list_named_objects(plan, serve_keys(UNCHANGED)) == {}
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "now", [{}, {name: (at, 50) for name, (at, _) in UNCHANGED.items()}], ids=["deleted", "changed"]
+    "now",
+    [
+        pytest.param({}, id="deleted"),
+        pytest.param({name: (at, 50) for name, (at, _) in UNCHANGED.items()}, id="changed"),
+    ],
 )
 def test_only_jobs_that_had_not_ended_may_run_again(plan: Plan, now: dict[str, tuple[int, int]]) -> None:
     jobs = ["jobs/shop/encrypted", "jobs/shop/running", "jobs/shop/suspended", "cronjobs/shop/nightly"]
-    assert named(plan, serves(now))["jobs"] == jobs
+    assert list_named_objects(plan, serve_keys(now))["jobs"] == jobs
 
 
 def test_without_a_cluster_to_ask_every_unfinished_job_may_run_again(plan: Plan) -> None:
-    assert named(plan, DEAD) == {"jobs": ["jobs/shop/encrypted", "jobs/shop/running", "jobs/shop/suspended"]}
+    assert list_named_objects(plan, DEAD) == {
+        "jobs": ["jobs/shop/encrypted", "jobs/shop/running", "jobs/shop/suspended"]
+    }
 
 
 def test_access_that_comes_back_also_if_it_was_revoked_by_creating_it_anew(plan: Plan) -> None:
     now = {name: at for name, at in UNCHANGED.items() if "old" not in name and "admin" not in name}
     now |= {"serviceaccounts shop/intruder": (60, 60), "secrets shop/token": (now["secrets shop/token"][0], 70)}
-    assert named(plan, serves(now)) == {
+    assert list_named_objects(plan, serve_keys(now)) == {
         "namespaces-back": ["old"],
         "access-back": [
             "serviceaccounts/shop/intruder",
@@ -117,7 +128,13 @@ def test_access_that_comes_back_also_if_it_was_revoked_by_creating_it_anew(plan:
     }
 
 
-@pytest.mark.parametrize(("kind", "topic"), [("namespaces", "namespaces"), ("persistentvolumes", "volumes")])
+@pytest.mark.parametrize(
+    ("kind", "topic"),
+    [
+        pytest.param("namespaces", "namespaces", id="a namespace"),
+        pytest.param("persistentvolumes", "volumes", id="a PersistentVolume"),
+    ],
+)
 def test_an_object_that_was_created_again_is_in_one_list_only(kind: str, topic: str) -> None:
     new, again, old = (f"/registry/{kind}/{name}".encode() for name in ("new", "again", "old"))
     lists = summarize(Changes(created=[again, new], deleted=[again, old]))["named"]
@@ -129,7 +146,7 @@ def test_an_object_that_was_created_again_is_in_one_list_only(kind: str, topic: 
 
 
 def test_an_undeleted_namespace_gets_one_warning(plan: Plan) -> None:
-    found = findings_of_check("WhatIsLost", plan, serves(UNCHANGED | {"namespaces old": (60, 60)}))
+    found = findings_of_check("WhatIsLost", plan, serve_keys(UNCHANGED | {"namespaces old": (60, 60)}))
     (warning,) = (finding for finding in found if finding.data.get("about", "").startswith("namespaces"))
     assert "created again" in warning.saw
     assert warning.saw.endswith(": old")
@@ -142,7 +159,7 @@ def test_keys_are_listed_as_etcdctl_quotes_them() -> None:
 
 
 def test_an_empty_cluster_that_has_passed_the_snapshot_does_not_show_the_loss(plan: Plan) -> None:
-    figures, *_ = findings_of_check("WhatIsLost", plan, serves({"namespaces default": (3, 3)}))
+    figures, *_ = findings_of_check("WhatIsLost", plan, serve_keys({"namespaces default": (3, 3)}))
     assert figures.data["at_least"]
 
 
@@ -150,16 +167,16 @@ def test_the_revision_at_stake_is_not_that_of_another_cluster(plan: Plan) -> Non
     def is_foreign(member, _):
         return "empty" if member.revision == 5000 else ""
 
-    other = change_answer(
-        key_listing.LIST_SCRIPT, fixed_answer("plain\nnamespaces 3 3 default\npage 5000 2 end 1 x"), on="m2"
-    )
+    other = serve_keys({"namespaces default": (3, 3)}, revision=5000, host="m2", member_id=2)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(running_keys, "find_mismatch", is_foreign)
-        figures, *_ = findings_of_check("WhatIsLost", plan, serves(UNCHANGED), other)
-    assert (figures.data["compared_with"], figures.data["foreign"], figures.stakes.revision) == ("m1", ["m2"], 99)
+        figures, *_ = findings_of_check("WhatIsLost", plan, serve_keys(UNCHANGED), other)
+    assert figures.data["compared_with"] == "m1"
+    assert figures.data["foreign"] == ["m2"]
+    assert figures.stakes.revision == 99
 
 
-def account_until(last: int) -> RecoveryReport:
+def build_account_until(last: int) -> RecoveryReport:
     account, lost = RecoveryReport("m2", LAST), Changes([b"/registry/configmaps/shop/a"])
     account.add_note("window", "window", first=2, last=last)
     account.add_note("changes", "changes", **summarize(lost))
@@ -168,13 +185,21 @@ def account_until(last: int) -> RecoveryReport:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("revision", "created"), [(20, 1), (21, 2)])
+@pytest.mark.parametrize(
+    ("revision", "created"),
+    [
+        pytest.param(20, 1, id="the member ends where the log ends"),
+        pytest.param(21, 2, id="the member is ahead of the log"),
+    ],
+)
 def test_a_lost_write_is_counted_once_if_both_the_log_and_a_running_member_have_it(
     plan: Plan, revision: int, created: int
 ) -> None:
     now = UNCHANGED | {"configmaps shop/a": (20, 20), "configmaps shop/b": (21, 21)}
     reported_findings = findings_of_check(
-        "WhatIsLost", built(plan, account_until(20), member="m2", until="13"), serves(now, revision)
+        "WhatIsLost",
+        build_recovery_plan(plan, build_account_until(20), member="m2", until="13"),
+        serve_keys(now, revision),
     )
     assert [finding.data["created"] for finding in reported_findings if "created" in finding.data] == [created]
     assert not [finding for finding in reported_findings if finding.data.get("note") == "created"]
@@ -182,11 +207,16 @@ def test_a_lost_write_is_counted_once_if_both_the_log_and_a_running_member_have_
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("revision", [5, 500])
+@pytest.mark.parametrize(
+    "revision", [pytest.param(5, id="behind the snapshot"), pytest.param(500, id="ahead of the snapshot")]
+)
 def test_a_wiped_node_is_not_taken_for_the_chosen_history(plan: Plan, revision: int) -> None:
-    now = serves({"namespaces default": (3, 3)}, revision)
-    reported_findings = findings_of_check("WhatIsLost", built(plan, account_until(20), member="m2", until="13"), now)
-    assert (reported_findings[0].data["created"], reported_findings[0].data["deleted"]) == (1, 0)
+    now = serve_keys({"namespaces default": (3, 3)}, revision)
+    reported_findings = findings_of_check(
+        "WhatIsLost", build_recovery_plan(plan, build_account_until(20), member="m2", until="13"), now
+    )
+    assert reported_findings[0].data["created"] == 1
+    assert reported_findings[0].data["deleted"] == 0
     assert [finding.data["beside"] for finding in reported_findings if "beside" in finding.data] == ["m1"]
 
 
@@ -194,13 +224,17 @@ def test_a_wiped_node_is_not_taken_for_the_chosen_history(plan: Plan, revision: 
 @pytest.mark.parametrize(
     ("how", "on_disk", "severity"),
     [
-        ({"member": "freshest", "until": "13"}, 900, Severity.OK),
-        ({"member": "m3"}, 900, Severity.OK),
-        ({"member": "m3"}, 1_000_000_900, Severity.WARNS),
-        ({"directory": "/a/copy"}, 900, Severity.WARNS),
+        pytest.param(
+            {"member": "freshest", "until": "13"}, 900, Severity.OK, id="the freshest member until a revision"
+        ),
+        pytest.param({"member": "m3"}, 900, Severity.OK, id="a named member"),
+        pytest.param({"member": "m3"}, 1_000_000_900, Severity.WARNS, id="another disk is beyond the bump"),
+        pytest.param({"directory": "/a/copy"}, 900, Severity.WARNS, id="a copy of a data directory"),
     ],
 )
-@pytest.mark.parametrize("wiped", [False, True])
+@pytest.mark.parametrize(
+    "wiped", [pytest.param(False, id="etcd is down"), pytest.param(True, id="etcd has started empty")]
+)
 def test_no_bump_is_advised_if_the_disks_show_the_revision(
     plan: Plan, how: dict[str, str], on_disk: int, severity: Severity, wiped: bool
 ) -> None:
@@ -209,12 +243,18 @@ def test_no_bump_is_advised_if_the_disks_show_the_revision(
     empty = change_answer(
         ends_with("endpoint", "status", "-w", "json"), fixed_answer(status_json(PLAN, revision=7)), on=""
     )
-    (finding,) = findings_of_check("Bump", built(plan, account, **how), empty if wiped else no_etcd())
+    (finding,) = findings_of_check("Bump", build_recovery_plan(plan, account, **how), empty if wiped else no_etcd())
     assert finding.severity is severity
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("strategy", "measured"), [("swap", "/dev/pts"), ("new-directory", "")])
+@pytest.mark.parametrize(
+    ("strategy", "measured"),
+    [
+        pytest.param("swap", "/dev/pts", id="a swap copies into the data directory"),
+        pytest.param("new-directory", "", id="a new directory copies beside it"),
+    ],
+)
 def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path, strategy: Any, measured: str) -> None:
     """The data directory is another file system than its parent."""
     (tmp_path / "etcd").symlink_to("/dev/pts")
@@ -222,8 +262,8 @@ def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path,
     target = Target(replace(PLAN, strategy=strategy, nodes=(node,)), RUN_INPUTS, node)
     (ask,) = next(DISKS.collect(Visit(target))).values()
     room = DISKS.of(survey_answers(target.plan, {"m1": [run_locally(ask)]}, DISKS))[node]
-    devices = [room[path].number for path in (data_directories.hidden_dirs_parent(target), node.paths.workspace)]
-    assert devices == [Path(measured or tmp_path).stat().st_dev, tmp_path.stat().st_dev]
+    assert room[data_directories.hidden_dirs_parent(target)].number == Path(measured or tmp_path).stat().st_dev
+    assert room[node.paths.workspace].number == tmp_path.stat().st_dev
 
 
 def test_only_a_usable_disk_gets_a_tick(plan: Plan) -> None:
@@ -241,7 +281,7 @@ def test_only_a_usable_disk_gets_a_tick(plan: Plan) -> None:
     rows = [
         row.split()
         for row in format_passed_findings(
-            findings_of_check("WhatIsLost", built(plan, account, member="freshest"), no_etcd())
+            findings_of_check("WhatIsLost", build_recovery_plan(plan, account, member="freshest"), no_etcd())
         )
     ]
     assert {row[1]: row[0] for row in rows if row[1] in disks} == dict.fromkeys(disks, "-") | {"usable": "✓"}
@@ -254,29 +294,32 @@ def test_the_plan_of_a_history_says_what_has_become_of_the_others(plan: Plan, st
     account.add_note("disk", "", name="m1", standing="same")
     account.add_note("disk", "", name="m2", standing=standing)
     reported_findings = findings_of_check(
-        "WhatIsLost", built(plan, account, member="m1", force=True), serves(UNCHANGED, LAST)
+        "WhatIsLost", build_recovery_plan(plan, account, member="m1", force=True), serve_keys(UNCHANGED, LAST)
     )
     assert reported_findings[0].data["at_least"] == (standing == "other")
     assert any(finding.data.get("united") for finding in reported_findings) == (standing == "same")
 
 
-COPIES = [{"member": "m1", "member_dir": "/etc/kubernetes/tmp/etcd/member"}, {"directory": "/srv/etcd"}]
-
-
-def amount_of(plan: Plan, cluster: Change) -> LossAmount:
+def measure_loss(plan: Plan, cluster: Change) -> LossAmount:
     return parse_amount(findings_of_check("WhatIsLost", plan, cluster)[0].data)
 
 
-@pytest.mark.parametrize("copy", COPIES, ids=["on a host", "on this machine"])
+@pytest.mark.parametrize(
+    "copy",
+    [
+        pytest.param({"member": "m1", "member_dir": "/etc/kubernetes/tmp/etcd/member"}, id="on a host"),
+        pytest.param({"directory": "/srv/etcd"}, id="on this machine"),
+    ],
+)
 def test_a_copy_of_a_data_directory_is_complete_only_if_etcd_confirms_that(plan: Plan, copy: dict[str, str]) -> None:
-    plan = built(plan, RecoveryReport("m1", LAST), **copy)
-    assert isinstance(amount_of(plan, DEAD), Uncounted)
-    assert amount_of(plan, serves(UNCHANGED, LAST)) == Counted(Loss())
+    plan = build_recovery_plan(plan, RecoveryReport("m1", LAST), **copy)
+    assert isinstance(measure_loss(plan, DEAD), Uncounted)
+    assert measure_loss(plan, serve_keys(UNCHANGED, LAST)) == Counted(Loss())
 
 
 @pytest.mark.parametrize("note", ["log", "earlier-run"])
 def test_the_log_of_one_member_or_of_an_earlier_run_does_not_show_the_whole_loss(plan: Plan, note: str) -> None:
-    account = account_until(20)
-    assert amount_of(built(plan, account, member="m2", until="13"), DEAD) == Counted(Loss(1))
+    account = build_account_until(20)
+    assert measure_loss(build_recovery_plan(plan, account, member="m2", until="13"), DEAD) == Counted(Loss(1))
     account.add_note(note, note)
-    assert isinstance(amount_of(built(plan, account, member="m2", until="13"), DEAD), PartlyCounted)
+    assert isinstance(measure_loss(build_recovery_plan(plan, account, member="m2", until="13"), DEAD), PartlyCounted)

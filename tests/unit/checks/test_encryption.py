@@ -63,11 +63,46 @@ resources:
 TAKEN = [("aescbc", ["key2", "key1"]), ("kms", ["vault"]), ("identity", [])]
 
 
-def with_config(names: str) -> list[Change]:
-    """All hosts have the manifest; m2's file is taken apart to these lines, the others' are in order."""
-    good = "file /srv/enc/config.yaml\nform\nprovider aescbc\nname key1\nname key2\nprovider identity\n"
+def format_provider(kind: str, *names: str, version: str = "", socket_path: str = "") -> str:
+    lines = [f"provider {kind}"]
+    if version:
+        lines.append(f"version {version}")
+    lines += [f"name {name}" for name in names]
+    if socket_path:
+        lines.append(f"socket {socket_path}")
+    return "\n".join(lines)
 
-    def manifests_of(target: Target, result: Result) -> Result:
+
+def format_key_names(
+    *providers: str,
+    path: str = "/srv/enc/config.yaml",
+    is_parsed: bool = True,
+    has_unknown_parts: bool = False,
+    socket_state: str = "",
+) -> str:
+    """Return what ``KEY_NAMES_SCRIPT`` prints about one configuration file."""
+    lines = [f"file {path}"]
+    if is_parsed:
+        lines.append("form")
+    lines += providers
+    if has_unknown_parts:
+        lines.append("unknown")
+    if socket_state:
+        lines.append(f"{socket_state} /srv/enc/kms.sock")
+    return "\n".join(lines) + "\n"
+
+
+BOTH_KEYS = format_provider("aescbc", "key1", "key2")
+IDENTITY = format_provider("identity")
+PLUGIN = format_provider("kms", "vault", version="v2", socket_path="/etc/kubernetes/enc/kms.sock")
+PLUGIN_V1 = format_provider("kms", "vault", socket_path="/etc/kubernetes/enc/kms.sock")
+
+
+def serve_key_names(names: str) -> list[Change]:
+    """All hosts have the manifest; m2's file is taken apart to these lines, the others' are in order."""
+    good = format_key_names(BOTH_KEYS, IDENTITY)
+
+    def add_encryption_flag(target: Target, result: Result) -> Result:
         lines = []
         for line in result.out.splitlines():
             kind, name, body = (*line.split(), "")[:3]
@@ -77,7 +112,7 @@ def with_config(names: str) -> list[Change]:
         return Result(0, "\n".join(lines) + "\n")
 
     return [
-        change_answer(manifest_files.READ_SCRIPT, manifests_of, on=""),
+        change_answer(manifest_files.READ_SCRIPT, add_encryption_flag, on=""),
         change_answer(encryption.KEY_NAMES_SCRIPT, fixed_answer(good), on=""),
         change_answer(encryption.KEY_NAMES_SCRIPT, fixed_answer(names)),
     ]
@@ -85,42 +120,35 @@ def with_config(names: str) -> list[Change]:
 
 KMS = [*HELD, (4, b"/registry/secrets/a/2", b"k8s:enc:kms:v2:vault:xx")]
 PLAIN = [*HELD, (5, b"/registry/secrets/a/3", b"{}")]
-HEAD = "file /srv/enc/config.yaml\nform\n"
-BOTH = f"{HEAD}provider aescbc\nname key1\nname key2\n"
-PLUGIN = f"{BOTH}provider kms\nversion v2\nname vault\nsocket /etc/kubernetes/enc/kms.sock\nprovider identity\n"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("names", "held", "severity"),
     [
-        (f"{BOTH}provider identity\n", HELD, OK),
-        (f"{HEAD}provider aescbc\nname key1\n", HELD, BLOCKS),
-        (f"{HEAD}provider aesgcm\nname key1\nname key2\n", HELD, BLOCKS),
-        (f"{HEAD}provider identity\n", HELD, BLOCKS),
-        (BOTH.replace("/srv", "/etc"), HELD, BLOCKS),
-        ("", HELD, BLOCKS),
-        (f"{BOTH}unknown\n", HELD, WARNS),
-        ("file /srv/enc/config.yaml\nprovider aescbc\nname key1\nname key2\n", HELD, WARNS),
-        (HEAD, HELD, WARNS),
-        (f"{BOTH}", PLAIN, BLOCKS),
-        (f"{BOTH}provider identity\n", KMS, BLOCKS),
-        (PLUGIN, KMS, WARNS),
-        (f"{PLUGIN}listens /srv/enc/kms.sock\n", KMS, WARNS),
-        (PLUGIN.replace("version v2\n", ""), KMS, BLOCKS),
-        (PLUGIN, HELD, OK),
+        pytest.param(format_key_names(BOTH_KEYS, IDENTITY), HELD, OK, id="all keys"),
+        pytest.param(format_key_names(format_provider("aescbc", "key1")), HELD, BLOCKS, id="one key"),
+        pytest.param(format_key_names(format_provider("aesgcm", "key1", "key2")), HELD, BLOCKS, id="other provider"),
+        pytest.param(format_key_names(IDENTITY), HELD, BLOCKS, id="only identity"),
+        pytest.param(format_key_names(BOTH_KEYS, path="/etc/enc/config.yaml"), HELD, BLOCKS, id="other path"),
+        pytest.param("", HELD, BLOCKS, id="no file"),
+        pytest.param(format_key_names(BOTH_KEYS, has_unknown_parts=True), HELD, WARNS, id="unknown line"),
+        pytest.param(format_key_names(BOTH_KEYS, is_parsed=False), HELD, WARNS, id="no form"),
+        pytest.param(format_key_names(), HELD, WARNS, id="no provider"),
+        pytest.param(format_key_names(BOTH_KEYS), PLAIN, BLOCKS, id="plain Secret"),
+        pytest.param(format_key_names(BOTH_KEYS, IDENTITY), KMS, BLOCKS, id="no plugin"),
+        pytest.param(format_key_names(BOTH_KEYS, PLUGIN, IDENTITY), KMS, WARNS, id="socket not tried"),
+        pytest.param(format_key_names(BOTH_KEYS, PLUGIN, IDENTITY, socket_state="listens"), KMS, WARNS, id="plugin"),
+        pytest.param(format_key_names(BOTH_KEYS, PLUGIN_V1, IDENTITY), KMS, BLOCKS, id="plugin v1"),
+        pytest.param(format_key_names(BOTH_KEYS, PLUGIN, IDENTITY), HELD, OK, id="unused plugin"),
     ],
-    ids=[
-        "all keys", "one key", "other provider", "only identity", "other path", "no file", "unknown line", "no form",
-        "no provider", "plain Secret", "no plugin", "socket not tried", "plugin", "plugin v1", "unused plugin",
-    ],
-)  # fmt: skip
+)
 def test_a_host_whose_encryption_configuration_lacks_a_key_of_the_snapshot_blocks(
     tmp_path: Path, names: str, held: History, severity: Severity
 ) -> None:
     findings_by_name = {
         finding.host: finding
-        for finding in findings_of_check("Encryption", *with_config(names), plan=plan_with_history(tmp_path, held))
+        for finding in findings_of_check("Encryption", *serve_key_names(names), plan=plan_with_history(tmp_path, held))
     }
     assert findings_by_name["m2"].severity is severity, findings_by_name["m2"]
     golden(findings_by_name["m2"].saw)
@@ -140,7 +168,7 @@ def test_hosts_without_an_encryption_configuration_block_only_an_encrypted_snaps
     } == {OK}
 
 
-def taken(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text: text) -> Result:
+def run_key_names_script(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text: text) -> Result:
     """What the host prints of this configuration, if its manifest is edited so; nothing if nothing more is asked."""
     there = tmp_path / "enc"
     there.mkdir(exist_ok=True)
@@ -155,7 +183,7 @@ def taken(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text:
     return Result(completed.returncode, completed.stdout, completed.stderr)
 
 
-def as_json(text: str) -> str:
+def convert_to_json(text: str) -> str:
     return json.dumps(yaml.safe_load(text))
 
 
@@ -165,9 +193,9 @@ EDITS: dict[str, Callable[[str], str]] = {
         f"--encryption-provider-config={ENC}", f'"--encryption-provider-config={ENC}"'
     ),
     "in two words": lambda text: text.replace(f"config={ENC}", f"config\n    - {ENC}"),
-    "JSON": as_json,
+    "JSON": convert_to_json,
     "in flow style": lambda text: yaml.safe_dump(yaml.safe_load(text), default_flow_style=True, width=9999),
-    "JSON in lines": lambda text: json.dumps(json.loads(as_json(text)), indent=1),
+    "JSON in lines": lambda text: json.dumps(json.loads(convert_to_json(text)), indent=1),
 }
 
 
@@ -179,15 +207,18 @@ def test_key_names_are_read_from_every_form_of_the_encryption_configuration(
     config = {
         "YAML": CONFIG,
         "anchor": CONFIG.replace(f"secret: {SECRET}", f"secret: &s {SECRET}").replace(f'"{SECRET}"', "*s"),
-        "JSON": as_json(CONFIG),
-        "JSON in lines": json.dumps(json.loads(as_json(CONFIG)), indent=2),
+        "JSON": convert_to_json(CONFIG),
+        "JSON in lines": json.dumps(json.loads(convert_to_json(CONFIG)), indent=2),
     }
-    result = taken(tmp_path, config[form], EDITS[edit])
-    assert (result.code, result.err) == (0, "")
+    result = run_key_names_script(tmp_path, config[form], EDITS[edit])
+    assert result.code == 0
+    assert result.err == ""
     (names,) = [n for path, n in parse_key_names(result.out).items() if path == f"{tmp_path}/enc/config.yaml"]
     assert [(provider.kind, provider.names) for provider in names.providers] == TAKEN
-    assert (names.providers[1].version, names.providers[1].socket) == ("v2", "/run/kms/vault.sock")
-    assert (names.is_parsed, names.has_unknown_parts) == (True, False)
+    assert names.providers[1].version == "v2"
+    assert names.providers[1].socket == "/run/kms/vault.sock"
+    assert names.is_parsed is True
+    assert names.has_unknown_parts is False
     assert SECRET not in result.out
 
 
@@ -198,10 +229,10 @@ def test_the_socket_is_asked_and_not_its_file(tmp_path: Path) -> None:
     with socket.socket(socket.AF_UNIX) as plugin:
         plugin.bind(str(place))
         plugin.listen()
-        assert f"listens {place}" in taken(tmp_path, config).out.splitlines()
-    assert f"dead {place}" in taken(tmp_path, config).out.splitlines()
+        assert f"listens {place}" in run_key_names_script(tmp_path, config).out.splitlines()
+    assert f"dead {place}" in run_key_names_script(tmp_path, config).out.splitlines()
     place.unlink()
-    assert f"dead {place}" in taken(tmp_path, config).out.splitlines()
+    assert f"dead {place}" in run_key_names_script(tmp_path, config).out.splitlines()
 
 
 def test_a_kms_plugin_on_an_abstract_socket_is_reported_as_listening_or_dead(tmp_path: Path) -> None:
@@ -210,8 +241,8 @@ def test_a_kms_plugin_on_an_abstract_socket_is_reported_as_listening_or_dead(tmp
     with socket.socket(socket.AF_UNIX) as plugin:
         plugin.bind(f"\0{name}")
         plugin.listen()
-        assert f"listens /@{name}" in taken(tmp_path, config).out.splitlines()
-    assert f"dead /@{name}" in taken(tmp_path, config).out.splitlines()
+        assert f"listens /@{name}" in run_key_names_script(tmp_path, config).out.splitlines()
+    assert f"dead /@{name}" in run_key_names_script(tmp_path, config).out.splitlines()
 
 
 NO_API = change_answer("get", fixed_answer(code=1, err="connection refused"), on="")
@@ -222,11 +253,16 @@ UNHEALTHY = change_answer(
 
 @pytest.mark.parametrize(
     ("state", "changes", "severity"),
-    [("listens", [], OK), ("dead", [], BLOCKS), ("listens", [UNHEALTHY], BLOCKS), ("dead", [NO_API], WARNS)],
+    [
+        pytest.param("listens", [], OK, id="the plugin listens"),
+        pytest.param("dead", [], BLOCKS, id="the plugin is dead"),
+        pytest.param("listens", [UNHEALTHY], BLOCKS, id="the plugin listens but is unhealthy"),
+        pytest.param("dead", [NO_API], WARNS, id="the plugin and the API are dead"),
+    ],
 )
 def test_a_dead_plugin_blocks_while_the_api_serves(tmp_path, state, changes, severity) -> None:
     """The snapshot does not use the plugin, but the API server waits for it."""
-    hosts = with_config(f"{PLUGIN}{state} /srv/enc/kms.sock\n")
+    hosts = serve_key_names(format_key_names(BOTH_KEYS, PLUGIN, IDENTITY, socket_state=state))
     findings = findings_of_check("Encryption", *hosts, *changes, plan=plan_with_history(tmp_path, HELD))
     assert [finding.severity for finding in findings if finding.host == "m2"] == [severity]
 
@@ -234,25 +270,28 @@ def test_a_dead_plugin_blocks_while_the_api_serves(tmp_path, state, changes, sev
 @pytest.mark.parametrize(
     "config",
     [
-        CONFIG.replace("secret: ", "secret: ["),
-        CONFIG.replace("identity: {}", f"identity: {SECRET}"),
-        CONFIG.replace("name: key2", f"name: {SECRET}"),
+        pytest.param(CONFIG.replace("secret: ", "secret: ["), id="no YAML"),
+        pytest.param(CONFIG.replace("identity: {}", f"identity: {SECRET}"), id="a text for a provider"),
+        pytest.param(CONFIG.replace("name: key2", f"name: {SECRET}"), id="a secret for a name"),
     ],
-    ids=["no YAML", "a text for a provider", "a secret for a name"],
 )
 def test_an_encryption_configuration_with_unknown_parts_is_flagged_without_leaking_secrets(
     tmp_path: Path, config: str
 ) -> None:
-    result = taken(tmp_path, config)
+    result = run_key_names_script(tmp_path, config)
     assert parse_key_names(result.out)[f"{tmp_path}/enc/config.yaml"].has_unknown_parts
     assert SECRET not in result.out
 
 
 def test_nothing_is_printed_without_an_encryption_configuration_file_or_flag(tmp_path: Path) -> None:
-    assert taken(tmp_path, CONFIG, lambda text: text.replace("enc/config.yaml", "enc/none.yaml")).out == ""
-    assert taken(tmp_path, CONFIG, lambda text: text.replace("config=/etc/kubernetes/enc", "config=/nowhere")).out == ""
+    no_file = run_key_names_script(tmp_path, CONFIG, lambda text: text.replace("enc/config.yaml", "enc/none.yaml"))
+    assert no_file.out == ""
+    not_mounted = run_key_names_script(
+        tmp_path, CONFIG, lambda text: text.replace("config=/etc/kubernetes/enc", "config=/nowhere")
+    )
+    assert not_mounted.out == ""
     plain = manifest(PLAN.nodes[0], "kube-apiserver")
-    assert taken(tmp_path, CONFIG, lambda _: plain).out == ""
+    assert run_key_names_script(tmp_path, CONFIG, lambda _: plain).out == ""
 
 
 LINES = (
@@ -284,5 +323,5 @@ def test_no_encryption_key_leaves_the_host_whatever_the_file_looks_like(
     """Whatever the file looks like: what follows ``secret`` stays on the host."""
     text = "".join(line.format(secrets[i % len(secrets)]) + "\n" for i, line in enumerate(lines))
     inside = CONFIG + "      - aesgcm:\n" + "".join(f"          {line}\n" for line in text.splitlines())
-    out = taken(tmp_path_factory.mktemp("enc"), inside).out
+    out = run_key_names_script(tmp_path_factory.mktemp("enc"), inside).out
     assert not any(secret in out or secret.rstrip("=") in out for secret in secrets)

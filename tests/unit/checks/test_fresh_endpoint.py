@@ -15,21 +15,30 @@ from runbook.supervisors.kubeadm import control_plane
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 from tests.support.stored_bundles import bundle
 
-OPEN, REFUSED, SILENT = "0 x 1", "1 x 1 bash: connect: Connection refused", "124 x 1"
+
+def format_connection_attempt(*, exit_code: int, error: str = "") -> str:
+    return f"{exit_code} x 1 {error}".rstrip()
+
+
+OPEN = format_connection_attempt(exit_code=0)
+REFUSED = format_connection_attempt(exit_code=1, error="bash: connect: Connection refused")
+SILENT = format_connection_attempt(exit_code=124)
 
 
 @pytest.mark.parametrize(
     ("endpoint", "pod", "knock", "severity"),
     [
-        ("10.0.1.10:6443", "", REFUSED, "ok"),
-        ("10.0.1.10:8443", "", REFUSED, "blocks"),
-        ("api.internal:443", "", SILENT, "blocks"),
-        ("10.0.1.10:8443", "", OPEN, "ok"),
-        ("127.0.0.1:8443", "--bind=:8443", REFUSED, "ok"),
-        ("10.0.1.100:6443", "--vip=10.0.1.100", SILENT, "ok"),
-        ("10.0.1.100:8443", "--vip=10.0.1.100", SILENT, "blocks"),
-        ("10.9.9.9:8443", "", REFUSED, "blocks"),
-        ("10.9.9.9:443", "", SILENT, "warns"),
+        pytest.param("10.0.1.10:6443", "", REFUSED, "ok", id="the port of the API server on a new machine"),
+        pytest.param("10.0.1.10:8443", "", REFUSED, "blocks", id="another port on a new machine"),
+        pytest.param("api.internal:443", "", SILENT, "blocks", id="a name of a new machine with another port"),
+        pytest.param("10.0.1.10:8443", "", OPEN, "ok", id="something listens already"),
+        pytest.param("127.0.0.1:8443", "--bind=:8443", REFUSED, "ok", id="a static pod will listen"),
+        pytest.param(
+            "10.0.1.100:6443", "--vip=10.0.1.100", SILENT, "ok", id="a virtual IP with the port of the API server"
+        ),
+        pytest.param("10.0.1.100:8443", "--vip=10.0.1.100", SILENT, "blocks", id="a virtual IP with another port"),
+        pytest.param("10.9.9.9:8443", "", REFUSED, "blocks", id="an outside address refuses"),
+        pytest.param("10.9.9.9:443", "", SILENT, "warns", id="an outside address is silent"),
     ],
 )
 def test_the_endpoint_check_blocks_if_nothing_will_serve_the_port(endpoint, pod, knock, severity) -> None:
@@ -44,7 +53,7 @@ def test_the_endpoint_check_blocks_if_nothing_will_serve_the_port(endpoint, pod,
     assert [finding.severity for finding in reported_findings] == [severity]
 
 
-def plan_with_kube_vip(**fields):
+def build_plan_with_kube_vip(**fields):
     container = {"name": "kube-vip", "image": "kube-vip", "args": ["--address=10.0.1.100"], **fields}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "vip"}, "spec": {"containers": [container]}}
     files = bundle({"manifests/vip.yaml": json.dumps(pod).encode()})
@@ -69,7 +78,7 @@ ENS192 = [{"name": "vip_interface", "value": "ens192"}]
     ],
 )
 def test_the_hosts_are_asked_for_the_interfaces_of_kube_vip(fields, interfaces) -> None:
-    plan = plan_with_kube_vip(**fields)
+    plan = build_plan_with_kube_vip(**fields)
     *_, question = EndpointServed().host_commands(Target(plan, RUN_INPUTS, plan.nodes[0]))
     paths = [word for word in question.unmasked_argv() if word.startswith("/sys/class/net/")]
     assert paths == [f"/sys/class/net/{name}" for name in interfaces]
@@ -86,17 +95,17 @@ def test_the_hosts_are_asked_for_the_interfaces_of_kube_vip(fields, interfaces) 
 )
 def test_a_missing_interface_blocks_if_nothing_else_serves_the_endpoint(knock, with_interface, severities) -> None:
     answers = {name: answer_as_host(knock, has_interface=name in with_interface) for name in ("m1", "m2")}
-    found = EndpointServed().judge(plan_with_kube_vip(env=ENS192), RUN_INPUTS, answers)
+    found = EndpointServed().judge(build_plan_with_kube_vip(env=ENS192), RUN_INPUTS, answers)
     assert {finding.host: finding.severity for finding in found} == severities
 
 
 def test_a_failed_search_for_interfaces_is_no_answer() -> None:
-    plan = plan_with_kube_vip(env=ENS192)
+    plan = build_plan_with_kube_vip(env=ENS192)
     *_, question = EndpointServed().host_commands(Target(plan, RUN_INPUTS, plan.nodes[0]))
     assert mark_if_unrecognised(question, Result(1)).is_unrecognised
 
 
 def test_the_advice_for_a_missing_interface_ends_with_a_restart_of_the_kubelet() -> None:
     answers = {"m1": answer_as_host(SILENT, has_interface=False)}
-    (finding,) = EndpointServed().judge(plan_with_kube_vip(env=ENS192), RUN_INPUTS, answers)
+    (finding,) = EndpointServed().judge(build_plan_with_kube_vip(env=ENS192), RUN_INPUTS, answers)
     assert finding.do.endswith("restart the kubelet")

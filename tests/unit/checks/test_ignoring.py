@@ -41,7 +41,7 @@ Fault = Callable[[Plan, RunInputs], list[Finding]]
 """Runs one check on faulty hosts, and ignores what this plan and these inputs name."""
 
 
-def fault_of_case(path: Path) -> Fault:
+def load_fault(path: Path) -> Fault:
     return partial(faults.of_case(path).findings, CAN_BLOCK[path.parent.name])
 
 
@@ -58,24 +58,29 @@ def crash(check: Check) -> Fault:
     return partial(faults.Fault().findings, Crashing())
 
 
-def blocks_with(fault: Fault, saw: str = "", *, ignorable: bool) -> bool:
+def require_no_crash(fault: Fault) -> list[Finding]:
+    """Return the blocking findings, none of which may come from a crash of the check."""
     blocking = [finding for finding in fault(PLAN, RUN_INPUTS) if finding.is_blocking]
     assert not [finding for finding in blocking if "the check itself failed" in finding.saw]
+    return blocking
+
+
+def is_refusal(blocking: list[Finding], saw: str = "", *, ignorable: bool) -> bool:
     has_words = any(saw in finding.saw for finding in blocking)
     return has_words and all(finding.is_ignorable == ignorable for finding in blocking)
 
 
-def find_fault(responder: FakeDriver, reference: str, *, ignorable: bool) -> Fault:
+def require_fault(responder: FakeDriver, reference: str, *, ignorable: bool) -> Fault:
     """Take the check's row in ``faults.py``, or else one of its cases."""
     check = CAN_BLOCK[reference]
     if reference in FORCED:
         return crash(check)
     if row := (faults.IGNORABLE if ignorable else faults.GUARDED).get(reference):
         fault = partial(row.build(FaultSetup(responder.home, responder.patch)).findings, check)
-        assert blocks_with(fault, row.saw, ignorable=ignorable), fault()
+        assert is_refusal(require_no_crash(fault), row.saw, ignorable=ignorable), fault()
         return fault
-    for case in map(fault_of_case, sorted(CASES.glob(f"{reference}/*.yaml"))):
-        if blocks_with(case, ignorable=ignorable):
+    for case in map(load_fault, sorted(CASES.glob(f"{reference}/*.yaml"))):
+        if is_refusal(require_no_crash(case), ignorable=ignorable):
             return case
     pytest.fail(f"nothing makes {reference} block with ignorable={ignorable}: add a case, or a row to faults.py")
 
@@ -100,22 +105,22 @@ def cause(responder: FakeDriver, fault: Fault, *groups: str) -> None:
 
 
 def fill_disk(responder: FakeDriver, *groups: str) -> None:
-    cause(responder, fault_of_case(CASES / "disk-space/too-small.yaml"), *groups)
+    cause(responder, load_fault(CASES / "disk-space/too-small.yaml"), *groups)
 
 
-def follow(responder: FakeDriver, refusal: TypedCommand, code: int = 0) -> TypedCommand:
-    """Type the refusal's last command, which is the one that ignores."""
+def require_ignoring_command(refusal: TypedCommand) -> list[str]:
+    """Return the arguments of the refusal's last command, which must be the one that ignores."""
     words = shlex.split(refusal.next[-1], comments=True)
     assert "--ignore-check" in words
-    return responder.runbook(*words[1:], code=code)
+    return words[1:]
 
 
-def document(responder: FakeDriver, *words: str, code: int = 0):
+def run_for_json(responder: FakeDriver, *words: str, code: int = 0):
     return json.loads(responder.runbook(*words, "--output", "json", code=code).stdout)
 
 
-def ignored_in_status(responder: FakeDriver) -> set[str]:
-    warnings = document(responder, "status", all_runs()[0].id)["open_warnings"]
+def list_ignored_in_status(responder: FakeDriver) -> set[str]:
+    warnings = run_for_json(responder, "status", all_runs()[0].id)["open_warnings"]
     return {warning["reference"] for warning in warnings if warning.get("ignored")}
 
 
@@ -139,11 +144,12 @@ def test_every_fault_is_used() -> None:
 @pytest.mark.usefixtures("no_digests")
 @pytest.mark.parametrize("reference", PREDICTIONS)
 def test_the_printed_command_passes_a_prediction(responder: FakeDriver, reference: str) -> None:
-    cause(responder, find_fault(responder, reference, ignorable=True))
+    cause(responder, require_fault(responder, reference, ignorable=True))
     refusal = responder.runbook("run", str(responder.plan_path), "--yes", "--pause-at", "before-outage", code=3)
     assert str(CAN_BLOCK[reference].if_ignored).rpartition("'")[2] in refusal.next[-1]  # a note has no quotes
-    assert "Reference: paused" in " ".join(follow(responder, refusal, code=4).stderr.split())
-    (ignored,) = ignored_in_status(responder)
+    paused = responder.runbook(*require_ignoring_command(refusal), code=4)
+    assert "Reference: paused" in " ".join(paused.stderr.split())
+    (ignored,) = list_ignored_in_status(responder)
     assert ignored in (reference, *CAN_BLOCK[reference].predicting_codes)
 
 
@@ -152,10 +158,11 @@ def test_the_printed_command_passes_a_prediction(responder: FakeDriver, referenc
 @pytest.mark.parametrize("reference", GUARDS)
 def test_a_guard_refuses_with_its_way_out(responder: FakeDriver, reference: str) -> None:
     check = CAN_BLOCK[reference]
-    fault = find_fault(responder, reference, ignorable=False)
+    fault = require_fault(responder, reference, ignorable=False)
     blocking = [finding for finding in fault(PLAN, RUN_INPUTS.ignoring(list(CAN_BLOCK))) if finding.is_blocking]
     assert blocking
-    assert all(finding.do and finding.ignoring_fields() == {"ignorable": False} for finding in blocking)
+    assert all(finding.do for finding in blocking)
+    assert all(finding.ignoring_fields() == {"ignorable": False} for finding in blocking)
     cause(responder, fault)
     words = ("run", str(responder.plan_path), "--yes", "--ignore-check", reference, "--output", "json")
     may_be_named = check.if_ignored or check.may_ignore_unrecognised_results()
@@ -165,7 +172,8 @@ def test_a_guard_refuses_with_its_way_out(responder: FakeDriver, reference: str)
 
 
 def test_a_manifest_that_cannot_be_saved_is_not_offered_to_be_ignored() -> None:
-    assert blocks_with(fault_of_case(CASES / "manifests/missing.yaml"), ignorable=False)
+    blocking = require_no_crash(load_fault(CASES / "manifests/missing.yaml"))
+    assert is_refusal(blocking, ignorable=False)
 
 
 @pytest.mark.slow
@@ -173,16 +181,24 @@ def test_a_check_that_both_predicts_and_guards_can_be_ignored_only_in_the_record
     lines = []
     for reference in sorted({*PREDICTIONS} & {*GUARDS}):
         for path in sorted(CASES.glob(f"{reference}/*.yaml")):
-            results = fault_of_case(path)(PLAN, RUN_INPUTS.ignoring([reference]))
+            results = load_fault(path)(PLAN, RUN_INPUTS.ignoring([reference]))
             if any(finding.ignored for finding in results) and not any(finding.is_blocking for finding in results):
                 lines.append(f"{reference}/{path.stem}")
     golden(*lines)
 
 
-@pytest.mark.parametrize(("reference", "passes"), [("disk-space", True), ("etcd-flags", False), ("members", False)])
+@pytest.mark.parametrize(
+    ("reference", "passes"),
+    [
+        pytest.param("disk-space", True, id="a prediction"),
+        pytest.param("etcd-flags", False, id="a prediction that also guards"),
+        pytest.param("members", False, id="a guard"),
+    ],
+)
 def test_a_crashed_check_can_be_ignored_unless_it_guards(reference: str, passes: bool) -> None:
     (finding,) = crash(CAN_BLOCK[reference])(PLAN, RUN_INPUTS.ignoring([reference]))
-    assert (finding.ignored, finding.is_blocking) == (passes, not passes)
+    assert finding.ignored == passes
+    assert finding.is_blocking == (not passes)
 
 
 def test_an_ignored_finding_does_not_hide_that_its_host_fell_silent() -> None:
@@ -205,41 +221,43 @@ def test_an_ignored_finding_does_not_hide_that_its_host_fell_silent() -> None:
 @pytest.mark.parametrize("reference", ["all", "DiskSpace", "locks", "nodes-ready", "revert-destroys-data"])
 def test_ignoring_a_guard_or_an_unknown_check_id_is_a_usage_error(responder: FakeDriver, reference: str) -> None:
     plan = str(responder.plan_path)
-    error = document(responder, "preview", plan, "--ignore-check", reference, code=2)
+    error = run_for_json(responder, "preview", plan, "--ignore-check", reference, code=2)
     assert error["reference"] == "ignore-check"
     golden(error["error"])
     ignore_in_plan(responder, reference)
-    (problem,) = document(responder, "validate", plan, code=2)["errors"]
-    assert (problem["path"], problem["line"]) == ("spec.ignoreChecks[0].check", 11)
+    (problem,) = run_for_json(responder, "validate", plan, code=2)["errors"]
+    assert problem["path"] == "spec.ignoreChecks[0].check"
+    assert problem["line"] == 11
     responder.runbook("run", plan, "--yes", code=2)
     assert not all_runs()
 
 
 def test_an_entry_needs_a_reason(responder: FakeDriver) -> None:
     ignore_in_plan(responder, "disk-space", " ")
-    (problem,) = document(responder, "validate", str(responder.plan_path), code=2)["errors"]
+    (problem,) = run_for_json(responder, "validate", str(responder.plan_path), code=2)["errors"]
     assert problem["path"] == "spec.ignoreChecks[0].reason"
 
 
 def test_the_digest_covers_the_ids(responder: FakeDriver) -> None:
-    def digest(*options: str) -> str:
-        return str(document(responder, "preview", str(responder.plan_path), *options)["digest"])
+    def preview_digest(*options: str) -> str:
+        return str(run_for_json(responder, "preview", str(responder.plan_path), *options)["digest"])
 
-    plain = digest()
-    both = digest(*IGNORE_ROOM, "--ignore-check", "quota")
+    plain = preview_digest()
+    both = preview_digest(*IGNORE_ROOM, "--ignore-check", "quota")
     responder.runbook("run", str(responder.plan_path), "--approve", plain, *IGNORE_ROOM, code=2)
     responder.runbook("run", str(responder.plan_path), "--approve", both, "--ignore-check", "quota", *IGNORE_ROOM)
     ignore_in_plan(responder, "disk-space")
-    assert digest() != plain
+    assert preview_digest() != plain
 
 
 def test_the_dry_run_offers_the_option_and_names_a_needless_entry(responder: FakeDriver) -> None:
     dry_run = ("preview", "--check", str(responder.plan_path))
     fill_disk(responder)
-    assert [row["ignorable"] for row in document(responder, *dry_run, code=3)["findings"] if row["do"]] == [True]
-    assert "ignored [disk-space]" in follow(responder, responder.runbook(*dry_run, code=3)).stdout
+    assert [row["ignorable"] for row in run_for_json(responder, *dry_run, code=3)["findings"] if row["do"]] == [True]
+    refusal = responder.runbook(*dry_run, code=3)
+    assert "ignored [disk-space]" in responder.runbook(*require_ignoring_command(refusal)).stdout
     ignore_in_plan(responder, "quota")
-    passed = document(responder, *dry_run, *IGNORE_ROOM)
+    passed = run_for_json(responder, *dry_run, *IGNORE_ROOM)
     warnings = {row["reference"]: row.get("ignored") for row in passed["findings"] if row["severity"] == "warns"}
     assert warnings == {"disk-space": True, "quota": None}
     assert passed["next"] == [f"runbook run {responder.quoted} --ignore-check disk-space"]
@@ -263,8 +281,9 @@ def test_the_prompt_the_result_and_the_reports_have_the_entry_and_its_reason(res
     ]
     assert len(texts) == 4
     assert "DiskSpace" not in texts[2]
-    assert all("ignored" in text and "thin volumes" in text for text in texts)
-    assert any(row.get("ignored") for row in document(responder, "report")["findings"])
+    assert all("ignored" in text for text in texts)
+    assert all("thin volumes" in text for text in texts)
+    assert any(row.get("ignored") for row in run_for_json(responder, "report")["findings"])
 
 
 @pytest.mark.slow
@@ -274,13 +293,13 @@ def test_what_resume_ignores_holds_for_the_rollback(responder: FakeDriver) -> No
     responder.runbook("resume", "--ignore-check", "locks", code=2)
     responder.runbook("resume", *IGNORE_ROOM, "--output", "json")
     responder.runbook("rollback", "--discard-writes")
-    assert ignored_in_status(responder) == {"disk-space"}
+    assert list_ignored_in_status(responder) == {"disk-space"}
 
 
 @pytest.mark.slow
 def test_a_resume_that_was_refused_leads_to_a_new_run(responder: FakeDriver) -> None:
     responder.restore("--pause-at", "before-outage", "--ignore-check", "quota", code=4)
-    cause(responder, fault_of_case(CASES / "services-start/wrong-flag.yaml"))
+    cause(responder, load_fault(CASES / "services-start/wrong-flag.yaml"))
     (result,) = responder.results(responder.runbook("resume", "--output", "json", code=3))
     options = "--ignore-check quota --pause-at before-outage --ignore-check services-start"
     assert result["next"][-1] == f"runbook run {responder.quoted} {options}"
@@ -291,15 +310,17 @@ def test_the_printed_command_passes_a_check_of_a_late_rollback(responder: FakeDr
     responder.restore()
     fill_disk(responder, "return")
     responder.runbook("rollback", "--discard-writes", "--ignore-check", "locks", code=2)
-    assert "ignored [disk-space]" in follow(responder, responder.runbook("rollback", "--discard-writes", code=3)).stdout
+    refusal = responder.runbook("rollback", "--discard-writes", code=3)
+    assert "ignored [disk-space]" in responder.runbook(*require_ignoring_command(refusal)).stdout
 
 
 @pytest.mark.slow
 def test_the_printed_command_passes_a_check_of_a_node_that_catches_up(responder: FakeDriver) -> None:
     responder.restore("--without", "m2")
     fill_disk(responder)
-    follow(responder, responder.runbook("resume", code=4))
-    assert ignored_in_status(responder) == {"disk-space"}
+    refusal = responder.runbook("resume", code=4)
+    responder.runbook(*require_ignoring_command(refusal))
+    assert list_ignored_in_status(responder) == {"disk-space"}
 
 
 @pytest.mark.slow
@@ -308,13 +329,14 @@ def test_the_printed_command_passes_a_check_of_a_changed_manifest(responder: Fak
     edit(responder.world.hosts["m2"], "kube-scheduler.yaml")
     finding = CAN_BLOCK["pod-names"].predicts("m2", "a label is missing", "add it")
     responder.patch.setattr("runbook.operate.nodes.changed_manifests.find_problems", lambda *_: [finding])
-    follow(responder, responder.runbook("rollback", "--discard-writes", "--accept-manifest", "m2", code=4))
-    assert ignored_in_status(responder) == {"pod-names"}
+    refusal = responder.runbook("rollback", "--discard-writes", "--accept-manifest", "m2", code=4)
+    responder.runbook(*require_ignoring_command(refusal))
+    assert list_ignored_in_status(responder) == {"pod-names"}
 
 
 @pytest.mark.slow
 def test_a_host_whose_disk_cannot_be_examined_can_be_left_out(responder: FakeDriver) -> None:
-    cause(responder, fault_of_case(CASES / "data-disk/timeout.yaml"))
+    cause(responder, load_fault(CASES / "data-disk/timeout.yaml"))
     words = ("run", str(responder.plan_path), "--yes", "--pause-at", "before-outage")
     assert "--without m2" in " ".join(responder.runbook(*words, code=3).stderr.split())
     responder.silent.add("m2")
@@ -324,11 +346,10 @@ def test_a_host_whose_disk_cannot_be_examined_can_be_left_out(responder: FakeDri
 @pytest.mark.parametrize(
     ("plan", "hosts"),
     [
-        (PLAN, ""),
-        (replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2")), "m2"),
-        (repair_plans.plan("restart: m2"), "m2"),
+        pytest.param(PLAN, "", id="all disks"),
+        pytest.param(replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2")), "m2", id="has the snapshot"),
+        pytest.param(repair_plans.plan("restart: m2"), "m2", id="under repair"),
     ],
-    ids=["all disks", "has the snapshot", "under repair"],
 )
 def test_leaving_out_is_not_advised_for_a_disk_that_the_run_needs(plan: Plan, hosts: str) -> None:
     fault = faults.Fault(plan, [change_answer(data_location.LOOK, fixed_answer(code=124), on=hosts)])

@@ -60,14 +60,14 @@ class Trial:
         return f"{self.question or 'everything'} on {self.host} {self.failure}"
 
     def answer(self, target, command):
-        if self.host not in (target.name, EVERY_HOST) or self.question not in ("", name_of(command)):
+        if self.host not in (target.name, EVERY_HOST) or self.question not in ("", name_question(command)):
             return None
         failure = FAILURES[self.failure]
         is_plain_no = plain_argv(command)[0] == "test" and failure.code == 1  # for an error, `test` ends with 2
         return None if is_plain_no else failure
 
 
-def name_of(command):
+def name_question(command):
     program, *words = plain_argv(command)
     if program == "kubectl" and "get" not in words:
         return f"kubectl {words[-1]}"
@@ -83,7 +83,7 @@ def list_cases():
         yield pytest.param(reference, None, id=reference)
 
 
-def refuses(found, failure=""):
+def has_refusal(found, failure=""):
     """Return True if a guard blocks. Only after an unrecognised result may it offer to be ignored."""
     return any(
         finding.is_blocking
@@ -94,10 +94,10 @@ def refuses(found, failure=""):
 
 def is_refused(guard, fault, trial, *, with_other_checks):
     spoilt = replace(fault, override=trial.answer)
-    if refuses(spoilt.findings(guard), trial.failure):
+    if has_refusal(spoilt.findings(guard), trial.failure):
         return True
     group = "verify" if guard.id() in {check.id() for check in all_checks("verify")} else "preflight"
-    return with_other_checks and refuses(
+    return with_other_checks and has_refusal(
         findings(*fault.changes, lambda *asked: trial.answer(*asked[:2]) or asked[2], plan=fault.plan, group=group),
         trial.failure,
     )
@@ -109,10 +109,12 @@ def test_a_guard_that_blocks_still_blocks_with_less_evidence(reference, path, tm
     guard = GUARDS[reference]
     fault = faults.of_case(path) if path else faults.GUARDED[reference].build(faults.FaultSetup(tmp_path, monkeypatch))
     asked = {}
-    watched = replace(fault, override=lambda target, command: asked.update({(target.name, name_of(command)): None}))
+    watched = replace(
+        fault, override=lambda target, command: asked.update({(target.name, name_question(command)): None})
+    )
     reported_findings = watched.findings(guard)
     assert any(finding.is_blocking for finding in reported_findings)
-    if not refuses(reported_findings):
+    if not has_refusal(reported_findings):
         assert guard.if_ignored, "only a check that also predicts may have a finding that can be ignored"
         return
 

@@ -16,7 +16,10 @@ from tests.support.members import cluster
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("prefix", ["/registry", "/kubernetes.io/prod"])
+@pytest.mark.parametrize(
+    "prefix",
+    [pytest.param("/registry", id="the default prefix"), pytest.param("/kubernetes.io/prod", id="a custom prefix")],
+)
 def test_lost_objects_are_counted_before_the_prompt_and_after_etcd_stops_under_any_prefix(prefix):
     with cluster(1, "3.5") as (member,):
         for name in ("namespaces/kube-system", "jobs/shop/bill", *(f"secrets/shop/{number}" for number in range(25))):
@@ -33,5 +36,7 @@ def test_lost_objects_are_counted_before_the_prompt_and_after_etcd_stops_under_a
             "WhatIsLost", plan, change_answer(key_listing.LIST_SCRIPT, fixed_answer(listed), on="m1")
         )[0].data
         after = summarize(count([member], snapshot).changes)
-    assert [[one.get(verb) for verb in ("created", "changed", "deleted")] for one in (before, after)] == [[1, 1, 1]] * 2
+    for verb in ("created", "changed", "deleted"):
+        assert before.get(verb) == 1, verb
+        assert after.get(verb) == 1, verb
     assert after["named"]["jobs"]["names"] == ["jobs/shop/bill"]

@@ -46,23 +46,26 @@ class Hosts(HealthyHosts):
         except AssertionError, ValueError:
             return Result(1)
 
-    def sent(self):
+    def list_sent(self):
         return [(host, command) for asks in self.asked for host, own in asks.items() for command in own]
 
 
-def asked_twice(plan, checks):
-    """A question stays the same with another time limit, or in another wrapper."""
+def run_one_pass(plan, checks):
+    """Return the hosts, which remember what they were asked."""
     hosts = Hosts(plan)
-    _Pass(hosts, plan, RUN_INPUTS, [Target(plan, RUN_INPUTS, node) for node in plan_hosts(plan)]).run(
-        [check for check in checks if check.applies(plan)]
-    )
-    assert hosts.asked
+    targets = [Target(plan, RUN_INPUTS, node) for node in plan_hosts(plan)]
+    _Pass(hosts, plan, RUN_INPUTS, targets).run([check for check in checks if check.applies(plan)])
+    return hosts
+
+
+def list_repeated_questions(hosts):
+    """A question stays the same with another time limit, or in another wrapper."""
     counts = Counter(
         (
             host,
             *(getattr(word, "name", word) for word in plain_argv(c) if not word.startswith(("--dial-", "--command-"))),
         )
-        for host, c in hosts.sent()
+        for host, c in hosts.list_sent()
     )
     return [question for question, count in counts.items() if count > 1]
 
@@ -80,7 +83,9 @@ def test_no_question_reaches_a_host_twice(operation):
         procedure = procedure_for_plan(plan)
         for step in (*procedure.steps, *procedure.rollback_steps):
             if isinstance(step, CheckStep):
-                assert asked_twice(plan, step.checks) == []
+                hosts = run_one_pass(plan, step.checks)
+                assert hosts.asked
+                assert list_repeated_questions(hosts) == []
 
 
 def test_no_two_facts_share_a_field():
@@ -89,7 +94,7 @@ def test_no_two_facts_share_a_field():
     assert [field for field, count in Counter(fact.field for fact in facts).items() if count > 1] == []
 
 
-def checked(names, hosts, known=None, group="preflight"):
+def list_problems(names, hosts, known=None, group="preflight"):
     checks, plan = LISTS[group].only(lambda check: check.id() in names.split()), hosts.plan
     return not_ok(
         inspect(
@@ -105,46 +110,68 @@ def checked(names, hosts, known=None, group="preflight"):
 
 
 def test_only_what_the_caller_lacks_is_collected():
-    hosts, known = (
-        Hosts(PLAN),
-        Facts((HostFacts(PLAN.nodes[0], machine=MachineFacts(clock=60)), HostFacts(PLAN.nodes[1]))),
-    )
-    assert [finding.host for finding in checked("Clocks", hosts, known)] == ["m1"]
-    assert [host for host, _ in hosts.sent()] == ["m2", "m3"]
+    hosts = Hosts(PLAN)
+    known = Facts((HostFacts(PLAN.nodes[0], machine=MachineFacts(clock=60)), HostFacts(PLAN.nodes[1])))
+    assert [finding.host for finding in list_problems("Clocks", hosts, known)] == ["m1"]
+    assert [host for host, _ in hosts.list_sent()] == ["m2", "m3"]
 
 
-@pytest.mark.parametrize(("urls", "blocked"), [(PLAN.nodes[0].peer_urls, ["m1"]), (("https://old:2380",), [])])
+@pytest.mark.parametrize(
+    ("urls", "blocked"),
+    [
+        pytest.param(PLAN.nodes[0].peer_urls, ["m1"], id="the peer URLs of the plan"),
+        pytest.param(("https://old:2380",), [], id="other peer URLs"),
+    ],
+)
 def test_facts_count_only_for_the_host_as_the_plan_has_it(urls, blocked):
     stopped = HostFacts(replace(PLAN.nodes[0], peer_urls=urls), kubelet=Kubelet(Daemon("kubelet", state="failed")))
-    assert [finding.host for finding in checked("KubeletActive", Hosts(PLAN), Facts((stopped,)))] == blocked
+    assert [finding.host for finding in list_problems("KubeletActive", Hosts(PLAN), Facts((stopped,)))] == blocked
 
 
-@pytest.mark.parametrize("answer", [fixed_answer("?"), fixed_answer(code=124), fixed_answer(code=None)])
+@pytest.mark.parametrize(
+    "answer",
+    [
+        pytest.param(fixed_answer("?"), id="an unreadable answer"),
+        pytest.param(fixed_answer(code=124), id="a timeout"),
+        pytest.param(fixed_answer(code=None), id="a silent host"),
+    ],
+)
 def test_an_unknown_fact_blocks(answer):
     hosts = Hosts(repair_plans.plan("renewCertificates: m2"), [change_answer(machine.READ_MACHINE_SCRIPT, answer)])
-    assert [(finding.host, finding.severity) for finding in checked("Renewal", hosts, group="repair")] == [
-        ("m2", "blocks")
-    ]
+    (finding,) = list_problems("Renewal", hosts, group="repair")
+    assert finding.host == "m2"
+    assert finding.severity == "blocks"
 
 
 def test_what_follows_from_a_late_answer_is_collected_anew():
     late = [Result(124)]
     hosts = Hosts(PLAN, [change_answer(manifest_files.READ_SCRIPT, lambda _, well: late.pop() if late else well)])
-    assert checked("Manifests Certificates ServicesStart", hosts) == []
+    assert list_problems("Manifests Certificates ServicesStart", hosts) == []
     assert not late
 
 
 def test_a_check_that_polls_gets_fresh_facts():
     plan, down = repair_plans.plan("clearAlarm: NOSPACE"), [Result(1)] * 2
     hosts = Hosts(plan, [change_answer("status", lambda _, well: down.pop() if down else well, on="m1")])
-    assert checked("Repaired", hosts, group="repaired") == []
+    assert list_problems("Repaired", hosts, group="repaired") == []
     assert not down
 
 
-@pytest.mark.parametrize("ahead", [-301, -300, 0, 10, 11, 60, 301])
+@pytest.mark.parametrize(
+    "ahead",
+    [
+        pytest.param(-301, id="just too far behind"),
+        pytest.param(-300, id="as far behind as allowed"),
+        pytest.param(0, id="exact"),
+        pytest.param(10, id="as far ahead as allowed"),
+        pytest.param(11, id="just too far ahead"),
+        pytest.param(60, id="a minute ahead"),
+        pytest.param(301, id="minutes ahead"),
+    ],
+)
 def test_triage_and_the_renewal_agree_on_a_clock(ahead):
     plan = repair_plans.plan("renewCertificates: m1")
     facts = Facts((HostFacts(plan.nodes[0], machine=MachineFacts(clock=ahead)),))
-    refused = any(finding.do == SET_THE_CLOCK for finding in checked("Renewal", Hosts(plan), facts, "repair"))
+    refused = any(finding.do == SET_THE_CLOCK for finding in list_problems("Renewal", Hosts(plan), facts, "repair"))
     assert refused == any(Need.SIGN in problem.prevents for problem in analyze(facts, (clocks,)).problems)
     assert refused == (not -300 <= ahead <= 10)

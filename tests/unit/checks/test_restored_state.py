@@ -18,8 +18,11 @@ SMALL_QUOTA = {"etcd.yaml": {"replace": {"    - --name=": "    - --quota-backend
 
 @pytest.mark.parametrize(
     ("keys", "alarm", "severity"),
-    [(1, NOSPACE, Severity.OK), (20, NOSPACE, Severity.BLOCKS), (1, {}, Severity.BLOCKS)],
-    ids=["mostly history", "all live", "no alarm, so no defragmentation"],
+    [
+        pytest.param(1, NOSPACE, Severity.OK, id="mostly history"),
+        pytest.param(20, NOSPACE, Severity.BLOCKS, id="all live"),
+        pytest.param(1, {}, Severity.BLOCKS, id="no alarm, so no defragmentation"),
+    ],
 )
 def test_a_snapshot_above_the_quota_blocks_unless_defragmentation_will_shrink_it_enough(
     tmp_path, keys, alarm, severity
@@ -37,7 +40,7 @@ def test_the_estimate_counts_whole_pages():
     assert size.total() // 4096 == 100
 
 
-def blocks(plan):
+def list_blocking_findings(plan):
     subjects = {"/server.crt": "server", "/healthcheck-client.crt": "probe", "/apiserver-etcd-client.crt": "api"}
     files = {path: {"names": "DNS:m1", "subject": subject} for path, subject in subjects.items()}
     findings = findings_of_check("SnapshotUsers", CheckCase(hosts={"all": {"certificates": files}}).change, plan=plan)
@@ -47,19 +50,25 @@ def blocks(plan):
 def test_the_advised_certificate_passes(tmp_path):
     plan = with_roots(tmp_path, b"probe", b"api")
     client = "/etc/kubernetes/pki/etcd/healthcheck-client"
-    (finding,) = blocks(plan)
+    (finding,) = list_blocking_findings(plan)
     assert f"etcdCert: {client}.crt" in finding.do
     paths = replace(plan.nodes[0].paths, etcd_cert=f"{client}.crt", etcd_key=f"{client}.key")
-    assert blocks(replace(plan, nodes=tuple(replace(node, paths=paths) for node in plan.nodes))) == []
+    assert list_blocking_findings(replace(plan, nodes=tuple(replace(node, paths=paths) for node in plan.nodes))) == []
 
 
 def test_etcd_authentication_blocks_if_the_certificates_of_the_run_and_the_api_server_name_no_user(tmp_path):
-    of_run, of_api = blocks(with_roots(tmp_path))
+    of_run, of_api = list_blocking_findings(with_roots(tmp_path))
     assert "/CN=root" in of_run.do
     assert "--etcd-certfile" in of_api.do
 
 
-@pytest.mark.parametrize(("issued", "differs"), [({"days": 3000}, False), ({"by": "other"}, True)])
+@pytest.mark.parametrize(
+    ("issued", "differs"),
+    [
+        pytest.param({"days": 3000}, False, id="the same CA renewed"),
+        pytest.param({"by": "other"}, True, id="another CA"),
+    ],
+)
 def test_the_ca_in_cluster_info_is_flagged_only_if_it_is_a_different_ca(tmp_path, issued, differs):
     kubeconfig = b"certificate-authority-data: " + base64.b64encode(certificate(**issued).encode()) + b"\n"
     plan = plan_with_history(tmp_path, [(2, b"/registry/configmaps/kube-public/cluster-info", kubeconfig)])

@@ -144,7 +144,7 @@ def test_other_tools_lack_the_options(tmp_path: Path) -> None:
     assert output_lines == ["mv -T", "cp -a", "sync -d", "chown --reference", "chmod --reference"]
 
 
-def damage(plan: Snapshot, path: Path) -> str:
+def describe_damage(plan: Snapshot, path: Path) -> str:
     """What the judge says of a file on a host's disk."""
     result = sh(snapshot_integrity.CHECKSUMS_SCRIPT, path)
     if not result.ok:
@@ -158,10 +158,10 @@ def test_the_checksum_script_detects_each_kind_of_damage_to_a_snapshot_on_a_host
     whole = DB.read_bytes()
     file = tmp_path / "a b; $(id).db"
     file.write_bytes(whole)
-    assert damage(there, file) == ""
+    assert describe_damage(there, file) == ""
     digest = hashlib.sha256(whole).hexdigest()
-    assert damage(Snapshot("", Path("/x"), "m1", digest.upper()), file) == ""
-    golden(damage(Snapshot("", Path("/x"), "m1", "0" * 64), file))
+    assert describe_damage(Snapshot("", Path("/x"), "m1", digest.upper()), file) == ""
+    golden(describe_damage(Snapshot("", Path("/x"), "m1", "0" * 64), file))
     cases = {
         "flipped byte": whole[:200] + bytes([whole[200] ^ 1]) + whole[201:],
         "flipped trailer": whole[:-1] + bytes([whole[-1] ^ 1]),
@@ -173,12 +173,12 @@ def test_the_checksum_script_detects_each_kind_of_damage_to_a_snapshot_on_a_host
     }
     for name, content in cases.items():
         file.write_bytes(content)
-        found = damage(there, file)
+        found = describe_damage(there, file)
         assert found, name
         golden(f"{name}: {found}")
     file.write_bytes(whole[:-32])
-    assert damage(Snapshot("", Path("/x"), "m1", None, allow_missing_trailer=True), file) == ""
-    golden(damage(there, tmp_path), damage(there, tmp_path / "none"))
+    assert describe_damage(Snapshot("", Path("/x"), "m1", None, allow_missing_trailer=True), file) == ""
+    golden(describe_damage(there, tmp_path), describe_damage(there, tmp_path / "none"))
 
 
 def tarred(content: bytes) -> bytes:
@@ -240,7 +240,8 @@ def test_a_snapshot_that_changes_while_it_is_read_on_a_host_is_an_error(tmp_path
     (tmp_path / "openssl").write_text(f'#!/bin/sh\nprintf x >> {file}\nexec /usr/bin/openssl "$@"\n')
     (tmp_path / "openssl").chmod(0o755)
     result = sh(snapshot_integrity.CHECKSUMS_SCRIPT, file, path=str(tmp_path))
-    assert (result.code, "changed while it was being read" in result.err) == (3, True)
+    assert result.code == 3
+    assert "changed while it was being read" in result.err
 
 
 def test_without_openssl_sha256sum_serves(tmp_path: Path) -> None:
@@ -323,12 +324,10 @@ def test_the_lock_script_reports_the_holder_and_its_last_sign_of_life(tmp_path: 
     lock.write_text(json.dumps({"run": "prod-20260401t000000z-ffff", "holder": "ada@desk", "since": "x"}) + "\n")
     lock_state = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
     assert lock_state
-    assert (lock_state.run, lock_state.user_at_machine, lock_state.last_sign_of_life, lock_state.silent_seconds) == (
-        "prod-20260401t000000z-ffff",
-        "ada@desk",
-        "",
-        None,
-    )
+    assert lock_state.run == "prod-20260401t000000z-ffff"
+    assert lock_state.user_at_machine == "ada@desk"
+    assert lock_state.last_sign_of_life == ""
+    assert lock_state.silent_seconds is None
     commands = workspace / lock_state.run / "commands"
     commands.mkdir(parents=True)
     (commands / "1.rc").write_text("0")
@@ -342,7 +341,8 @@ def test_the_lock_script_reports_the_holder_and_its_last_sign_of_life(tmp_path: 
     )
     elsewhere = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, "/var/lib/etcd-runbook").out)
     assert elsewhere
-    assert (elsewhere.last_sign_of_life, elsewhere.workspace) == ("1970-01-01T00:16:40Z", str(workspace))
+    assert elsewhere.last_sign_of_life == "1970-01-01T00:16:40Z"
+    assert elsewhere.workspace == str(workspace)
     for odd in ("", "garbage", '{"run": "../../etc"}', '{"run": 3}', '{"run": "a", "dir": "/etc"}'):
         lock.write_text(odd)
         lock_state = host_lock.parse_lock_output(sh(READ_LOCK_SCRIPT, lock, workspace).out)
@@ -364,7 +364,9 @@ def test_the_scripts_report_unknown_users_groups_and_host_names(tmp_path: Path) 
 def test_the_existence_check_of_an_object_does_not_print_its_content() -> None:
     assert sh(workloads.OBJECT_EXISTS_SCRIPT, "echo", "the secret").out == "there\n"
     gone = sh(workloads.OBJECT_EXISTS_SCRIPT, "sh", "-c", "echo the secret; echo NotFound >&2; exit 3")
-    assert (gone.code, gone.out, gone.err) == (1, "", "NotFound\n")
+    assert gone.code == 1
+    assert gone.out == ""
+    assert gone.err == "NotFound\n"
 
 
 def test_hashes_are_asked_at_the_members_present_revision(tmp_path: Path) -> None:

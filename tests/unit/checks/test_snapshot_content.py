@@ -56,7 +56,8 @@ def test_a_snapshot_without_a_live_key_blocks(tmp_path: Path) -> None:
     (finding,) = findings_of_check(
         "SnapshotContent", plan=plan_with_history(tmp_path, [(2, POD, b"v"), (3, POD, None)])
     )
-    assert (finding.severity, finding.host) == (BLOCKS, "")
+    assert finding.severity == BLOCKS
+    assert finding.host == ""
     golden(finding.saw)
 
 
@@ -90,9 +91,20 @@ def test_a_snapshot_of_another_etcd_version_warns_on_every_host(
 
 @pytest.mark.parametrize(
     ("taken", "host", "severity"),
-    [("3.7", "3.6", BLOCKS), ("3.10", "3.7", BLOCKS), ("3.7", "3.5", WARNS), ("3.5", "3.7", WARNS)],
+    [
+        pytest.param("3.7", "3.6", BLOCKS, id="newer than a host with 3.6"),
+        pytest.param("3.10", "3.7", BLOCKS, id="newer by a two-digit version"),
+        pytest.param("3.7", "3.5", WARNS, id="newer than a host with 3.5"),
+        pytest.param("3.5", "3.7", WARNS, id="older than the host"),
+    ],
 )
-@pytest.mark.parametrize(("bucket", "key"), [("cluster", b"clusterVersion"), ("meta", b"storageVersion")])
+@pytest.mark.parametrize(
+    ("bucket", "key"),
+    [
+        pytest.param("cluster", b"clusterVersion", id="cluster version"),
+        pytest.param("meta", b"storageVersion", id="storage version"),
+    ],
+)
 def test_a_snapshot_that_etcd_would_refuse_blocks(tmp_path: Path, taken, host, severity, bucket, key) -> None:
     plan = plan_with_history(tmp_path, [(2, CONFIG, b"v")], **{bucket: {key: f"{taken}.0".encode()}})
     reported_findings = findings_of_check("SnapshotContent", no_etcd(), etcd_yaml("3.5.24-0", f"{host}.5-0"), plan=plan)
@@ -102,13 +114,13 @@ def test_a_snapshot_that_etcd_would_refuse_blocks(tmp_path: Path, taken, host, s
 @pytest.mark.parametrize(
     ("keys", "is_empty"),
     [
-        (empty_cluster_keys(), True),
-        (objects("leases", 4), True),
-        (empty_cluster_keys() | {CONFIG: b"{}"}, False),
-        (objects("secrets", 1), False),
+        pytest.param(empty_cluster_keys(), True, id="started empty"),
+        pytest.param(objects("leases", 4), True, id="only Leases"),
+        pytest.param(empty_cluster_keys() | {CONFIG: b"{}"}, False, id="with kubeadm's ConfigMap"),
+        pytest.param(objects("secrets", 1), False, id="with a Secret"),
     ],
 )
-@pytest.mark.parametrize("node", [None, "m2"])
+@pytest.mark.parametrize("node", [pytest.param(None, id="on this machine"), pytest.param("m2", id="on a host")])
 def test_a_snapshot_of_an_empty_cluster_is_named(tmp_path: Path, keys, is_empty, node) -> None:
     plan = plan_with_history(tmp_path, [(number, *pair) for number, pair in enumerate(keys.items(), 2)])
     plan = replace(plan, snapshot=replace(plan.snapshot, node=node))
@@ -117,7 +129,8 @@ def test_a_snapshot_of_an_empty_cluster_is_named(tmp_path: Path, keys, is_empty,
         for each_finding in findings(plan=plan, fetching=Fetching(plan.snapshot.path))
         if each_finding.check == "SnapshotContent"
     ]
-    assert (finding.severity, finding.do) == ((WARNS, flaws.USE_OLDER_SNAPSHOT) if is_empty else (OK, ""))
+    assert finding.severity == (WARNS if is_empty else OK)
+    assert finding.do == (flaws.USE_OLDER_SNAPSHOT if is_empty else "")
 
 
 def test_a_tree_that_is_damaged_though_the_checksum_is_right(tmp_path: Path) -> None:
@@ -185,36 +198,57 @@ def test_long_lists_of_kinds_and_names_are_shortened() -> None:
 # --- what would be lost ---
 
 
-def lists(text: str) -> Change:
+def format_row(kind: str, name: str, *, created: int, changed: int) -> str:
+    return f"{kind} {created} {changed} {name}"
+
+
+def format_failed_listing(reason: str, *, after_a_page: bool = False) -> str:
+    start = listing(end="more") if after_a_page else "plain\n"
+    return f"{start}failed {reason}\n"
+
+
+def format_late_listing() -> str:
+    return listing(end="more") + "late\n"
+
+
+def format_missing_tool(tool: str) -> str:
+    return f"none {tool} is not installed\n"
+
+
+def serve_listing(text: str) -> Change:
     return change_answer(LIST_SCRIPT, fixed_answer(text), on="m1")
 
 
 def test_nothing_counts_as_lost_if_only_leases_and_events_were_written() -> None:
     (finding,) = findings_of_check("WhatIsLost")
-    assert (finding.severity, finding.host) == (OK, "")
+    assert finding.severity == OK
+    assert finding.host == ""
     assert all(datum in finding.saw for datum in ("4660", "m1", "2026-04-09T14:00:00Z"))
     golden(mask_times(finding.saw))
 
 
 def test_created_changed_and_deleted_objects_are_counted_and_named() -> None:
     def edit(lines: list[str]) -> None:
-        lines.remove("roles 4 4 kube-system/x")
-        lines.remove("persistentvolumes 5 5 pv-1")
-        lines[lines.index("secrets 2 2 default/known")] = "secrets 2 52 default/known"
+        lines.remove(format_row("roles", "kube-system/x", created=4, changed=4))
+        lines.remove(format_row("persistentvolumes", "pv-1", created=5, changed=5))
+        secret_at = lines.index(format_row("secrets", "default/known", created=2, changed=2))
+        lines[secret_at] = format_row("secrets", "default/known", created=2, changed=52)
         lines += [
-            "persistentvolumes 60 60 pv-1",
-            "persistentvolumes 61 99 pv-2",
-            "cert-manager.io/certificates 52 52 shop/web",
-            "services/specs 99 99 shop/web",
+            format_row("persistentvolumes", "pv-1", created=60, changed=60),
+            format_row("persistentvolumes", "pv-2", created=61, changed=99),
+            format_row("cert-manager.io/certificates", "shop/web", created=52, changed=52),
+            format_row("services/specs", "shop/web", created=99, changed=99),
         ]
 
-    (finding, changed, back, replaced, created) = findings_of_check("WhatIsLost", lists(listing(edit)))
-    assert (back.data["names"], changed.data["names"]) == (["roles/kube-system/x"], ["secrets/default/known"])
+    (finding, changed, back, replaced, created) = findings_of_check("WhatIsLost", serve_listing(listing(edit)))
+    assert back.data["names"] == ["roles/kube-system/x"]
+    assert changed.data["names"] == ["secrets/default/known"]
     assert {f.severity for f in (finding, created, replaced)} == {WARNS}
     assert "4 created (2 persistentvolumes, 1 certificates.cert-manager.io object, 1 service)" in finding.saw
     assert "1 changed (1 secret)" in finding.saw
     assert "2 deleted (1 persistentvolume, 1 role)" in finding.saw
-    assert (created.data["about"], replaced.data["about"]) == ("volumes-gone", "volumes-replaced")
+    assert created.data["about"] == "volumes-gone"
+    assert replaced.data["about"] == "volumes-replaced"
     assert created.saw.endswith(": pv-2")
     assert replaced.saw.endswith(": pv-1")
     counted = {"created": 4, "changed": 1, "deleted": 2, "at_least": False}
@@ -222,27 +256,26 @@ def test_created_changed_and_deleted_objects_are_counted_and_named() -> None:
 
 
 def test_a_compressed_key_listing_gives_the_same_loss_as_a_plain_listing() -> None:
-    text = listing(lambda lines: lines.append("pods 52 52 shop/web"))
+    text = listing(lambda lines: lines.append(format_row("pods", "shop/web", created=52, changed=52)))
     packed = "packed\n" + base64.b64encode(gzip.compress(text.partition("\n")[2].encode())).decode()
-    assert [finding.saw for finding in findings_of_check("WhatIsLost", lists(packed))] == [
-        finding.saw for finding in findings_of_check("WhatIsLost", lists(text))
+    assert [finding.saw for finding in findings_of_check("WhatIsLost", serve_listing(packed))] == [
+        finding.saw for finding in findings_of_check("WhatIsLost", serve_listing(text))
     ]
-    assert "1 created (1 pod)" in findings_of_check("WhatIsLost", lists(packed))[0].saw
-    (cut,) = findings_of_check("WhatIsLost", lists(packed[:50]))
+    assert "1 created (1 pod)" in findings_of_check("WhatIsLost", serve_listing(packed))[0].saw
+    (cut,) = findings_of_check("WhatIsLost", serve_listing(packed[:50]))
     golden(mask_times(cut.saw))
 
 
 @pytest.mark.parametrize(
     "text",
     [
-        "none etcdctl is not installed\n",
-        "plain\nfailed Error: context deadline exceeded\n",
-        "",
-        listing(end="more") + "late\n",
-        listing(end="more") + "failed Error: EOF\n",
-        listing(revision=50),
+        pytest.param(format_missing_tool("etcdctl"), id="no tool"),
+        pytest.param(format_failed_listing("Error: context deadline exceeded"), id="no etcd"),
+        pytest.param("", id="nothing"),
+        pytest.param(format_late_listing(), id="late"),
+        pytest.param(format_failed_listing("Error: EOF", after_a_page=True), id="half"),
+        pytest.param(listing(revision=50), id="another"),
     ],
-    ids=["no tool", "no etcd", "nothing", "late", "half", "another"],
 )
 def test_a_loss_that_cannot_be_counted_warns_with_the_age_of_the_snapshot(text: str) -> None:
     (finding,) = findings_of_check("WhatIsLost", change_answer(LIST_SCRIPT, fixed_answer(text), on=""))
@@ -262,20 +295,21 @@ def test_the_loss_warning_names_a_running_etcd_whose_host_is_silent() -> None:
 
 def test_the_loss_is_a_lower_bound_if_the_cluster_was_restored_after_the_snapshot() -> None:
     text = listing().replace(str(MEMBER), "99")
-    (finding,) = findings_of_check("WhatIsLost", lists(text))
+    (finding,) = findings_of_check("WhatIsLost", serve_listing(text))
     golden(mask_times(finding.saw))
     assert finding.data["at_least"]
 
 
 def test_the_loss_of_a_dead_cluster_warns_even_if_the_snapshot_is_fresh(tmp_path: Path) -> None:
     fresh = json.dumps({"spec": {"renewTime": f"{time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime())}.000000Z"}})
-    dead = change_answer(LIST_SCRIPT, fixed_answer("plain\nfailed no\n"), on="")
+    dead = change_answer(LIST_SCRIPT, fixed_answer(format_failed_listing("no")), on="")
     (finding,) = findings_of_check("WhatIsLost", dead, plan=plan_with_history(tmp_path, [(2, LEASE, fresh.encode())]))
     assert finding.severity is WARNS, "its title would say that nothing is lost"
     plan = plan_with_history(tmp_path, [(2, POD, b"v")])
     os.utime(plan.snapshot.path, (0, time.time() - 7200))
     (old,) = findings_of_check("WhatIsLost", dead, plan=plan)
-    assert (old.severity, "2 h" in old.saw) == (WARNS, True)
+    assert old.severity == WARNS
+    assert "2 h" in old.saw
     golden(mask_times(old.saw))
 
 
@@ -299,7 +333,7 @@ sort "$KEYS" | awk -v from="$2" '$1 >= from && n < 2 { n++
 """
 
 
-def ran(
+def run_list_script(
     tmp_path: Path, keys: str, before: str = "", alive: str = "", seconds: int = 9, size: str = "1048576"
 ) -> Result:
     (tmp_path / "bin").mkdir(exist_ok=True)
@@ -330,9 +364,12 @@ KEYS = """/registry/a.io/things/n/x 3 9
 
 
 def test_keys_are_listed_in_pages_of_one_revision(tmp_path: Path) -> None:
-    live_keys = running_keys.parse_live_keys(ran(tmp_path, KEYS, before="https://dead:2379"))
+    live_keys = running_keys.parse_live_keys(run_list_script(tmp_path, KEYS, before="https://dead:2379"))
     assert live_keys is not None
-    assert (live_keys.revision, live_keys.member, live_keys.is_complete, live_keys.why) == (91, "11", True, "")
+    assert live_keys.revision == 91
+    assert live_keys.member == "11"
+    assert live_keys.is_complete is True
+    assert live_keys.why == ""
     assert live_keys.keys == {
         b"/registry/a.io/things/n/x": (9, 3, 0),
         b"/registry/persistentvolumes/pv-1": (7, 7, 0),
@@ -343,37 +380,56 @@ def test_keys_are_listed_in_pages_of_one_revision(tmp_path: Path) -> None:
     asked = (tmp_path / "log").read_text().splitlines()
     assert [line.count("--rev=0") for line in asked] == [1, *([0] * (len(asked) - 1))]
     assert all("--rev=91" in line for line in asked[1:])
-    assert all("--keys-only" in line and "--consistency=s" in line for line in asked)
+    assert all("--keys-only" in line for line in asked)
+    assert all("--consistency=s" in line for line in asked)
 
 
 @pytest.mark.parametrize(
-    ("size", "limit"), [("1048576", "320"), ("1073741824", "20"), ("", "20"), ("1", "640")], ids=str
+    ("size", "limit"),
+    [
+        pytest.param("1048576", "320", id="a small database"),
+        pytest.param("1073741824", "20", id="a large database"),
+        pytest.param("", "20", id="an unknown size"),
+        pytest.param("1", "640", id="a tiny database"),
+    ],
 )
 def test_the_page_size_of_the_key_listing_shrinks_as_the_database_grows(tmp_path: Path, size: str, limit: str) -> None:
-    ran(tmp_path, KEYS, size=size)
+    run_list_script(tmp_path, KEYS, size=size)
     asked = (tmp_path / "log").read_text().splitlines()
     assert "--limit=20 " in asked[0]
     assert all(f"--limit={limit} " in line for line in asked[1:])
 
 
 def test_only_the_first_running_member_lists_the_keys(tmp_path: Path) -> None:
-    result = ran(tmp_path, KEYS, before="https://dead:2379 https://first:2379", alive="https://first:2379")
+    result = run_list_script(tmp_path, KEYS, before="https://dead:2379 https://first:2379", alive="https://first:2379")
     assert result.out == "elsewhere https://first:2379\n"
     assert (tmp_path / "log").read_text() == ""
 
 
-@pytest.mark.parametrize("theirs", ["7 89 uid", "0 90 uid", "7 500 other"], ids=["behind", "cut off", "started empty"])
+def format_member_figures(*, leader: int = 7, revision: int = 90, uid: str = "uid") -> str:
+    """Return the value of ``$THEIRS`` for ``FAKE``. The defaults are the figures of the member that is asked."""
+    return f"{leader} {revision} {uid}"
+
+
+@pytest.mark.parametrize(
+    "theirs",
+    [
+        pytest.param(format_member_figures(revision=89), id="behind"),
+        pytest.param(format_member_figures(leader=0), id="cut off"),
+        pytest.param(format_member_figures(revision=500, uid="other"), id="started empty"),
+    ],
+)
 def test_a_later_member_lists_the_keys_too_if_the_first_may_lack_its_writes(
     tmp_path: Path, monkeypatch, theirs: str
 ) -> None:
     monkeypatch.setenv("THEIRS", theirs)
     assert running_keys.parse_live_keys(
-        ran(tmp_path, KEYS, before="https://first:2379", alive="https://first:2379")
+        run_list_script(tmp_path, KEYS, before="https://first:2379", alive="https://first:2379")
     ).is_complete
 
 
 def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> None:
-    late = running_keys.parse_live_keys(ran(tmp_path, KEYS, seconds=0))
+    late = running_keys.parse_live_keys(run_list_script(tmp_path, KEYS, seconds=0))
     assert late is not None
     assert not late.is_complete
     (tmp_path / "bin/etcdctl").unlink()
@@ -384,9 +440,10 @@ def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> Non
     dead = subprocess.run(failing, capture_output=True, text=True, check=False)
     silent = running_keys.parse_live_keys(Result(0, dead.stdout))
     assert silent is not None
-    assert (silent.is_complete, silent.revision) == (False, 0)
+    assert silent.is_complete is False
+    assert silent.revision == 0
     odd = running_keys.parse_live_keys(
-        ran(tmp_path, "/registry/a/b 1 1\n/registry/a/c\\\\\\\\x 1 1\n/registry/b/d 1 1\n")
+        run_list_script(tmp_path, "/registry/a/b 1 1\n/registry/a/c\\\\\\\\x 1 1\n/registry/b/d 1 1\n")
     )
     assert odd is not None
     assert not odd.is_complete
@@ -416,9 +473,9 @@ def test_reusing_the_token_of_the_current_cluster_blocks() -> None:
 def test_namespaces_are_named() -> None:
     def edit(lines: list[str]) -> None:
         lines[:] = [line for line in lines if not line.endswith(" kube-system")]
-        lines.append("namespaces 60 60 shop")
+        lines.append(format_row("namespaces", "shop", created=60, changed=60))
 
-    messages = [finding.saw for finding in findings_of_check("WhatIsLost", lists(listing(edit)))]
+    messages = [finding.saw for finding in findings_of_check("WhatIsLost", serve_listing(listing(edit)))]
     assert all(any(f": {name}" in saw for saw in messages) for name in ("shop", "kube-system"))
     golden(*map(mask_times, messages))
 
@@ -428,6 +485,7 @@ def test_missing_revisions_are_named_and_a_raw_copy_with_them_is_refused(tmp_pat
     raw = replace(plan, snapshot=replace(plan.snapshot, allow_missing_trailer=True))
     for source, severity in ((plan, WARNS), (raw, BLOCKS)):
         (finding,) = not_ok(findings_of_check("SnapshotContent", plan=source))
-        assert (finding.severity, "4 to 8" in finding.saw) == (severity, True)
+        assert finding.severity == severity
+        assert "4 to 8" in finding.saw
     with pytest.raises(Flawed):
         open_snapshot(plan.snapshot.path, Use.TRUST)

@@ -68,22 +68,22 @@ def record_run(
             journal.append(event, fields)
 
 
-def bump_finding(plan, *changes):
+def check_bump(plan, *changes):
     (finding,) = [finding for finding in findings(*changes, plan=plan) if finding.check == "Bump"]
     return finding
 
 
-def judged(bump, plan=PLAN):
-    return bump_finding(with_bump(plan, bump), no_etcd())
+def check_bump_without_etcd(bump, plan=PLAN):
+    return check_bump(with_bump(plan, bump), no_etcd())
 
 
-def default_bump():
+def compute_default_bump():
     """Return the bump for a cluster that serves, and is a little ahead of the snapshot."""
-    return bump_finding(WITHOUT_BUMP).data.get(GROWN, BILLION)
+    return check_bump(WITHOUT_BUMP).data.get(GROWN, BILLION)
 
 
-def default_bump_after_total_loss():
-    return bump_finding(WITHOUT_BUMP, no_etcd()).data[GROWN]
+def compute_default_bump_after_total_loss():
+    return check_bump(WITHOUT_BUMP, no_etcd()).data[GROWN]
 
 
 def change_snapshot(monkeypatch, **fields):
@@ -99,48 +99,67 @@ SEEN_HIGH = {"seen_revision": 5 * BILLION}
 @pytest.mark.parametrize(
     ("run", "billions"),
     [
-        ({}, 2),
-        ({GROWN: 2 * BILLION}, 3),
-        ({"bump": 7 * BILLION}, 8),
-        ({SNAPSHOT_REVISION: SNAPSHOT + 3 * BILLION}, 5),
-        ({"lines": [(Event.CLOSED, {})]}, 2),
-        ({"states": ["outage", "halted"]}, 2),
-        ({"name": "renamed"}, 2),
-        ({"peer": FOREIGN_PEER}, 2),
-        ({"states": ["outage", "rolled-back"], "lines": [LATE_ROLLBACK]}, 5),
-        ({"states": ["outage", "rolled-back"], "lines": [CONSENT], "header": {"fresh_hosts": True}}, 2),
-        ({"states": ["outage", "rolled-back"], "lines": [CONSENT]}, 1),
-        ({"states": ["outage", "rolled-back"], **SEEN_HIGH}, 6),
-        ({"states": ["preparing", "rolled-back"], **SEEN_HIGH}, 6),
-        ({"states": ["preparing"], "seen_revision": SNAPSHOT + 500}, 1),
-        ({"name": "staging", "peer": FOREIGN_PEER, **SEEN_HIGH}, 1),
-        ({"source": "member://freshest?until=before-delete:configmap/a"}, 2),
-        ({"states": ["outage", "rolled-back"]}, 1),
-        ({"states": ["preparing"]}, 1),
-        ({"name": "staging", "peer": FOREIGN_PEER}, 1),
-        ({"run_id": RUN}, 1),
+        pytest.param({}, 2, id="a complete run"),
+        pytest.param({GROWN: 2 * BILLION}, 3, id="its bump had grown"),
+        pytest.param({"bump": 7 * BILLION}, 8, id="its plan had a bump"),
+        pytest.param({SNAPSHOT_REVISION: SNAPSHOT + 3 * BILLION}, 5, id="it restored a higher revision"),
+        pytest.param({"lines": [(Event.CLOSED, {})]}, 2, id="it is closed"),
+        pytest.param({"states": ["outage", "halted"]}, 2, id="it has halted"),
+        pytest.param({"name": "renamed"}, 2, id="it had another name"),
+        pytest.param({"peer": FOREIGN_PEER}, 2, id="it had other addresses"),
+        pytest.param(
+            {"states": ["outage", "rolled-back"], "lines": [LATE_ROLLBACK]}, 5, id="a late rollback with a bump"
+        ),
+        pytest.param(
+            {"states": ["outage", "rolled-back"], "lines": [CONSENT], "header": {"fresh_hosts": True}},
+            2,
+            id="rolled back on new machines",
+        ),
+        pytest.param({"states": ["outage", "rolled-back"], "lines": [CONSENT]}, 1, id="a plain swap back"),
+        pytest.param(
+            {"states": ["outage", "rolled-back"], **SEEN_HIGH}, 6, id="rolled back after it saw a high revision"
+        ),
+        pytest.param(
+            {"states": ["preparing", "rolled-back"], **SEEN_HIGH},
+            6,
+            id="rolled back before the outage after it saw a high revision",
+        ),
+        pytest.param(
+            {"states": ["preparing"], "seen_revision": SNAPSHOT + 500},
+            1,
+            id="still preparing after it saw a low revision",
+        ),
+        pytest.param(
+            {"name": "staging", "peer": FOREIGN_PEER, **SEEN_HIGH}, 1, id="another cluster with a high revision"
+        ),
+        pytest.param(
+            {"source": "member://freshest?until=before-delete:configmap/a"}, 2, id="it restored from a member"
+        ),
+        pytest.param({"states": ["outage", "rolled-back"]}, 1, id="rolled back in the outage"),
+        pytest.param({"states": ["preparing"]}, 1, id="still preparing"),
+        pytest.param({"name": "staging", "peer": FOREIGN_PEER}, 1, id="another cluster"),
+        pytest.param({"run_id": RUN}, 1, id="this very run"),
     ],
-    ids=str,
 )
 def test_the_default_clears_an_earlier_run(run, billions):
     record_run(**run)
-    assert default_bump() == billions * BILLION
+    assert compute_default_bump() == billions * BILLION
 
 
 def test_after_a_total_loss_the_default_comes_from_the_clock():
     before = unreachable_revision(time.time())
-    restored = SNAPSHOT + default_bump_after_total_loss()
+    restored = SNAPSHOT + compute_default_bump_after_total_loss()
     assert before <= restored <= unreachable_revision(time.time() + 1)
 
 
 def test_after_a_total_loss_the_default_clears_a_run_that_is_ahead_of_the_clock():
     ahead = 2 * unreachable_revision(time.time())
     record_run(bump=ahead)
-    assert default_bump_after_total_loss() >= ahead + BILLION
+    assert compute_default_bump_after_total_loss() >= ahead + BILLION
 
 
 def test_the_default_from_the_clock_needs_no_attention():
-    assert bump_finding(WITHOUT_BUMP, no_etcd()).has_mark(NO_ACTION)
+    assert check_bump(WITHOUT_BUMP, no_etcd()).has_mark(NO_ACTION)
 
 
 @pytest.mark.parametrize(
@@ -153,20 +172,27 @@ def test_the_default_from_the_clock_needs_no_attention():
 )
 def test_only_the_snapshots_own_cluster_tells_which_revision_clients_have_seen(tmp_path, running, is_from_clock):
     plan = replace(plan_restoring(real_cluster_keys(), tmp_path), cluster=WITHOUT_BUMP.cluster)
-    bump = bump_finding(plan, serve(running)).data.get(GROWN, BILLION)
+    bump = check_bump(plan, serve(running)).data.get(GROWN, BILLION)
     assert (bump > BILLION) == is_from_clock
 
 
 def test_the_default_leaves_room_for_writes_since_a_run_that_restored_an_older_snapshot():
     record_run(bump=BILLION - 20_000_000)
-    assert default_bump() == 2 * BILLION
+    assert compute_default_bump() == 2 * BILLION
 
 
-@pytest.mark.parametrize(("uid", "billions"), [("ours", 2), ("", 2), ("theirs", 1)])
+@pytest.mark.parametrize(
+    ("uid", "billions"),
+    [
+        pytest.param("ours", 2, id="the same UID"),
+        pytest.param("", 2, id="an unknown UID"),
+        pytest.param("theirs", 1, id="another UID"),
+    ],
+)
 def test_another_cluster_with_the_same_name_and_addresses_does_not_count(monkeypatch, uid, billions):
     change_snapshot(monkeypatch, identity=Identity(uid="ours"))
     record_run(**{CLUSTER_UID: uid})
-    assert default_bump() == billions * BILLION
+    assert compute_default_bump() == billions * BILLION
 
 
 def test_the_checks_record_what_a_later_run_needs():
@@ -175,39 +201,45 @@ def test_the_checks_record_what_a_later_run_needs():
     assert data[CLUSTER_UID] == snapshot_content.read_snapshot_content(PLAN, RUN_INPUTS).identity.uid
 
 
-@pytest.mark.parametrize("bump", [BILLION, 0])
+@pytest.mark.parametrize("bump", [pytest.param(BILLION, id="with a bump"), pytest.param(0, id="without a bump")])
 def test_the_revision_that_a_run_sees_is_journalled(bump):
-    finding = bump_finding(with_bump(PLAN, bump))
+    finding = check_bump(with_bump(PLAN, bump))
     assert finding.data["seen_revision"] > SNAPSHOT
     assert finding.check in always_recorded_check_ids()
 
 
 def test_a_number_in_the_plan_works_again_after_a_plain_swap_back():
     record_run(bump=BILLION, states=["outage", "rolled-back"], lines=[CONSENT], seen_revision=SNAPSHOT + 500)
-    assert judged(BILLION).severity is not Severity.BLOCKS
+    assert check_bump_without_etcd(BILLION).severity is not Severity.BLOCKS
 
 
 def test_a_damaged_run_does_not_hide_the_others(tmp_path):
     record_run()
     record_run("other-20250102t000000z-0000")
     (tmp_path / "runs/other-20250102t000000z-0000/plan.yaml").write_text("{")
-    assert default_bump() == 2 * BILLION
+    assert compute_default_bump() == 2 * BILLION
 
 
-@pytest.mark.parametrize(("snapshot_age", "billions"), [(60, 3), (-60, 2)])
+@pytest.mark.parametrize(
+    ("snapshot_age", "billions"),
+    [
+        pytest.param(60, 3, id="the snapshot is older than the runs"),
+        pytest.param(-60, 2, id="the snapshot is newer than the runs"),
+    ],
+)
 def test_runs_without_the_snapshots_revision_add_up_unless_the_snapshot_is_newer(monkeypatch, snapshot_age, billions):
     change_snapshot(monkeypatch, renewed=time.time() - snapshot_age)
     for day in (1, 2):
         record_run(f"other-2025010{day}t000000z-0000", **{SNAPSHOT_REVISION: None})
-    assert default_bump() == billions * BILLION
-    assert judged(BILLION).severity is Severity.WARNS
+    assert compute_default_bump() == billions * BILLION
+    assert check_bump_without_etcd(BILLION).severity is Severity.WARNS
 
 
 def test_bumps_from_the_clock_do_not_add_up():
     clock = unreachable_revision(time.time())
     for day in (1, 2):
         record_run(f"other-2025010{day}t000000z-0000", clock, **{SNAPSHOT_REVISION: None})
-    assert clock < default_bump() < clock + 2 * BILLION
+    assert clock < compute_default_bump() < clock + 2 * BILLION
 
 
 def test_the_late_rollback_of_a_released_run_counts(tmp_path):
@@ -217,38 +249,43 @@ def test_the_late_rollback_of_a_released_run_counts(tmp_path):
 
 def test_a_number_in_the_plan_is_refused_with_one_that_is_obeyed():
     record_run()
-    too_small = judged(BILLION)
+    too_small = check_bump_without_etcd(BILLION)
     assert too_small.severity is Severity.BLOCKS
     assert OTHER in too_small.saw
-    advised = judged(int(too_small.do.split()[-1]))
+    advised = check_bump_without_etcd(int(too_small.do.split()[-1]))
     assert advised.severity is Severity.WARNS
     assert GROWN not in advised.data
 
 
 def test_a_number_in_the_plan_is_only_warned_of_if_the_cluster_has_data():
     record_run()
-    assert bump_finding(with_bump(PLAN, BILLION)).severity is Severity.WARNS
+    assert check_bump(with_bump(PLAN, BILLION)).severity is Severity.WARNS
 
 
 @pytest.mark.parametrize(
-    ("seconds_later", "severity"), [(0, Severity.BLOCKS), (60, Severity.BLOCKS), (-60, Severity.OK)]
+    ("seconds_later", "severity"),
+    [
+        pytest.param(0, Severity.BLOCKS, id="a run has used this bump"),
+        pytest.param(60, Severity.BLOCKS, id="a run has used a later bump"),
+        pytest.param(-60, Severity.OK, id="a run has used an earlier bump"),
+    ],
 )
 def test_a_bump_from_the_clock_is_enough_for_one_restore(seconds_later, severity):
     written = time.time() - 600
     record_run(bump=unreachable_revision(written + seconds_later))
-    finding = judged(unreachable_revision(written))
+    finding = check_bump_without_etcd(unreachable_revision(written))
     assert finding.severity is severity
     if severity is Severity.BLOCKS:
-        assert judged(int(finding.do.split()[-1])).severity is Severity.OK
+        assert check_bump_without_etcd(int(finding.do.split()[-1])).severity is Severity.OK
 
 
 def test_a_new_plan_clears_a_run_that_is_ahead_of_the_clock():
     ahead = 2 * unreachable_revision(time.time())
     record_run(bump=ahead, name=Draft.name)
-    assert drafted(revision=SNAPSHOT) >= ahead + BILLION
+    assert draft_bump(revision=SNAPSHOT) >= ahead + BILLION
 
 
-def drafted(**source):
+def draft_bump(**source):
     draft = Draft(ssh=Ssh(), source=SnapshotCandidate("s3://backups?latest", **source))
     settings.choose_bump(draft, ())
     return draft.bump
@@ -257,43 +294,48 @@ def drafted(**source):
 def test_a_second_total_loss_does_not_add_the_clock_to_the_clock():
     yesterday = unreachable_revision(time.time() - 86400)
     now = unreachable_revision(time.time())
-    assert now <= yesterday + drafted(least_revision=yesterday) <= unreachable_revision(time.time())
+    assert now <= yesterday + draft_bump(least_revision=yesterday) <= unreachable_revision(time.time())
 
 
 def test_data_that_is_ahead_of_the_clock_is_still_raised():
     ahead = 2 * unreachable_revision(time.time())
-    assert drafted(revision=ahead) >= 10**9
-    assert drafted(revision=50, newer_copies=(NewerCopy("etcd.db", ahead),)) > ahead
-    assert drafted(revision=50, other_revisions=(ahead,)) > ahead
+    assert draft_bump(revision=ahead) >= 10**9
+    assert draft_bump(revision=50, newer_copies=(NewerCopy("etcd.db", ahead),)) > ahead
+    assert draft_bump(revision=50, other_revisions=(ahead,)) > ahead
 
 
 def test_a_bump_that_overtakes_the_clock_is_warned_of():
-    finding = judged(2 * unreachable_revision(time.time()))
+    finding = check_bump_without_etcd(2 * unreachable_revision(time.time()))
     assert finding.severity is Severity.WARNS
-    assert judged(int(finding.do.split()[-1])).severity is Severity.OK
+    assert check_bump_without_etcd(int(finding.do.split()[-1])).severity is Severity.OK
 
 
 def test_the_clock_proves_nothing_about_a_cluster_that_is_ahead_of_it():
     now = unreachable_revision(time.time())
     ahead = replace(PLAN, newer_copies=(NewerCopy("etcd.db", 2 * now),))
-    too_low = judged(now, ahead)
+    too_low = check_bump_without_etcd(now, ahead)
     assert too_low.severity is Severity.WARNS
     advised = int(too_low.do.split()[-1])
     assert advised > 2 * now
-    assert judged(advised, ahead).do.startswith("no action needed, unless")
+    assert check_bump_without_etcd(advised, ahead).do.startswith("no action needed, unless")
 
 
-@pytest.mark.parametrize(("bump", "rank"), [(1000, Rank.UNRANKED), (BILLION, Rank.MINOR)])
+@pytest.mark.parametrize(
+    ("bump", "rank"),
+    [pytest.param(1000, Rank.UNRANKED, id="a small bump"), pytest.param(BILLION, Rank.MINOR, id="the usual bump")],
+)
 def test_a_bump_that_a_dead_cluster_may_well_have_passed_stands_at_the_prompt(bump, rank):
-    finding = judged(bump)
-    assert (finding.severity, finding.rank) == (Severity.WARNS, rank)
+    finding = check_bump_without_etcd(bump)
+    assert finding.severity == Severity.WARNS
+    assert finding.rank == rank
 
 
 @pytest.mark.parametrize("copies", ["newer_copies", "older_copies"])
 def test_a_bump_below_the_revision_of_another_copy_stands_at_the_prompt(copies):
     plan = replace(PLAN, **{copies: (NewerCopy("etcd.db", 3 * BILLION),)})
-    too_low = judged(BILLION, plan)
-    assert (too_low.severity, too_low.rank) == (Severity.WARNS, Rank.UNRANKED)
+    too_low = check_bump_without_etcd(BILLION, plan)
+    assert too_low.severity == Severity.WARNS
+    assert too_low.rank == Rank.UNRANKED
     assert "etcd.db" in too_low.saw
     assert SNAPSHOT + int(too_low.do.split()[-1]) > 3 * BILLION
 
@@ -310,4 +352,5 @@ def test_the_prompt_names_an_older_history_without_calling_it_newer():
     plan = replace(PLAN, older_copies=(NewerCopy("fork.db", 7),))
     prompt = consent.render(plan, RUN_INPUTS, findings(no_etcd(), plan=plan), screen=UNLIMITED)
     (line,) = [line for line in prompt.splitlines() if "fork.db" in line]
-    assert ("older history" in line, "ewer" in line) == (True, False)
+    assert "older history" in line
+    assert "ewer" not in line
