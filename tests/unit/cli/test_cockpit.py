@@ -38,7 +38,8 @@ def test_a_refusal_is_short_and_has_the_way_out(responder: FakeDriver) -> None:
         with_warnings = lines(responder, [*USUAL, found], "run", "--yes", code=3)
         assert without_warnings <= 11
         assert with_warnings <= 11 + len(warnings), "each warning has one line"
-    assert ways_out(responder, "--without m3", "m3") == ways_out(responder, "runbook triage", "m2", "m3") == "3 of 3"
+    assert ways_out(responder, "--without m3", "m3") == "3 of 3"
+    assert ways_out(responder, "runbook triage", "m2", "m3") == "3 of 3"
 
 
 def test_every_command_has_an_example_and_json(responder: FakeDriver) -> None:
@@ -59,7 +60,7 @@ def test_lab_exec_completes_hosts_and_prints_json(responder: FakeDriver) -> None
     assert json.loads(typed.stdout) == {"host": "m1", "exit_code": 9, "stdout": "hi\n", "stderr": ""}
 
 
-def moving(responder: FakeDriver) -> ExitStack:
+def start_moving_run(responder: FakeDriver) -> ExitStack:
     """A run in its outage, with an engine. Closing the stack completes the run and ends the engine."""
     run, stack = responder.restore(), ExitStack()
     whole = run.journal_path.read_bytes()
@@ -72,7 +73,7 @@ def moving(responder: FakeDriver) -> ExitStack:
 
 @pytest.mark.slow
 def test_status_follows_a_moving_run(responder: FakeDriver) -> None:
-    with moving(responder) as engine:
+    with start_moving_run(responder) as engine:
         responder.runbook("status", "--exit-code", code=5)
         responder.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=lambda _: engine.close()))
         typed = responder.runbook("status", "--follow", "--exit-code", "--output", "json")
@@ -107,21 +108,19 @@ def test_a_followed_status_does_not_repeat_itself(responder: FakeDriver, output:
 
 @pytest.mark.slow
 def test_a_run_that_completes_while_status_looks_has_not_halted(responder: FakeDriver) -> None:
-    with moving(responder) as engine:
+    with start_moving_run(responder) as engine:
 
-        def gone(_: Any) -> None:
+        def end_engine(_: Any) -> None:
             engine.close()
 
-        responder.patch.setattr(Run, "find_engine_process", gone)
+        responder.patch.setattr(Run, "find_engine_process", end_engine)
         responder.runbook("status", "--exit-code")
 
 
 def test_the_cronjob_names_the_image_with_all_etcd_versions(responder: FakeDriver) -> None:
     recipe, page = (ROOT / "Containerfile").read_text(), (ROOT / "docs/install.md").read_text()
-    assert (
-        re.findall(r"^ARG (\w+)$", recipe, re.MULTILINE)
-        == re.findall(r"--build-arg (\w+)=etcd", page)
-        == ["ETCD_3_5", "ETCD_3_6", "ETCD_3_7"]
-    )
+    arguments = ["ETCD_3_5", "ETCD_3_6", "ETCD_3_7"]
+    assert re.findall(r"^ARG (\w+)$", recipe, re.MULTILINE) == arguments
+    assert re.findall(r"--build-arg (\w+)=etcd", page) == arguments
     (image,) = re.findall(r"podman push (\S+)", page)
     assert image in responder.runbook("snapshot", "schedule", str(ROOT / "plans/backup.yaml")).stdout

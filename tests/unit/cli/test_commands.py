@@ -37,7 +37,6 @@ from tests.support.steady import lines_with, steady_golden
 
 pytestmark = pytest.mark.slow
 WHO = r"other-1, .*eve@laptop.*14:00:00 UTC.*14:00:00 UTC \(1 min "
-OTHER = '{"run": "other-1", "holder": "eve@laptop", "since": "2026-04-09T14:00:00Z"}\n'
 
 
 @pytest.fixture
@@ -45,23 +44,23 @@ def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
     return FakeDriver(tmp_path, monkeypatch)
 
 
-def error_of(typed: TypedCommand) -> str:
+def extract_error(typed: TypedCommand) -> str:
     """The error, without the progress before it and the commands after it."""
     return re.sub(r"crash-\S+", "crash-<ID>", typed.stderr[typed.stderr.index("Error: ") :].partition(LABELS[-1])[0])
 
 
-def commands_of(typed: TypedCommand) -> list[str]:
+def list_commands(typed: TypedCommand) -> list[str]:
     """The next commands without their notes."""
     return [line.partition("   # ")[0] for line in typed.next]
 
 
-def lock(responder: FakeDriver, *hosts: str, text: str = OTHER) -> None:
+def format_lock(*, run: str) -> str:
+    return f'{{"run": "{run}", "holder": "eve@laptop", "since": "2026-04-09T14:00:00Z"}}\n'
+
+
+def lock(responder: FakeDriver, *hosts: str, text: str = format_lock(run="other-1")) -> None:
     for host in hosts or ("m1", "m2", "m3"):
         responder.world.hosts[host].put(HOST_LOCK_PATH, text)
-
-
-def held(run: runs.Run) -> str:
-    return f'{{"run": "{run.id}", "holder": "eve@laptop", "since": "2026-04-09T14:00:00Z"}}\n'
 
 
 # Another run holds the hosts.
@@ -81,13 +80,13 @@ def test_a_run_that_meets_another_says_that_alone(responder: FakeDriver) -> None
     typed = responder.runbook("run", str(responder.plan_path), "--yes", code=6)
     assert re.search(f"m1, m2, m3: {WHO}", typed.stderr)
     assert foreign_lock.LOCKED_MEANING in typed.stderr
-    steady_golden(error_of(typed), *typed.next)
+    steady_golden(extract_error(typed), *typed.next)
     for wrong in ("etcd.yaml is missing", "runbook finish", explanation.UNCHANGED):
         assert wrong not in typed.stderr
-    assert commands_of(typed)[0] == f"runbook status {responder.quoted} --run other-1"
+    assert list_commands(typed)[0] == f"runbook status {responder.quoted} --run other-1"
     assert "eve@laptop" in typed.next[1]
     assert typed.next[1].startswith("runbook adopt --host root@10.0.1.10 --run other-1 --identity-file ")
-    assert commands_of(typed)[-1] == f"runbook preview --check {responder.quoted}"
+    assert list_commands(typed)[-1] == f"runbook preview --check {responder.quoted}"
 
 
 def test_a_dry_run_that_meets_another_run_reports_only_the_lock(responder: FakeDriver) -> None:
@@ -110,7 +109,7 @@ def test_a_run_exits_with_6_if_another_run_takes_the_lock_just_before_it(respond
 
 def test_a_lock_of_a_known_run_leads_to_the_commands_for_that_run(responder: FakeDriver) -> None:
     first = responder.restore()
-    lock(responder, text=held(first))
+    lock(responder, text=format_lock(run=first.id))
     responder.findings["preflight"].append(Finding("Locks", "m1", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
     typed = responder.runbook("run", str(responder.plan_path), "--yes", code=6)
     assert typed.next[0] == f"runbook status {first.id}"
@@ -120,7 +119,7 @@ def test_a_lock_of_a_known_run_leads_to_the_commands_for_that_run(responder: Fak
 
 def test_a_lock_of_a_run_that_is_active_here_leads_only_to_status(responder: FakeDriver) -> None:
     first = responder.restore()
-    lock(responder, text=held(first))
+    lock(responder, text=format_lock(run=first.id))
     responder.findings["preflight"].append(Finding("Locks", "m1", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
     with first.locked():
         typed = responder.runbook("run", str(responder.plan_path), "--yes", code=6)
@@ -131,16 +130,14 @@ def test_a_lock_of_a_run_that_is_active_here_leads_only_to_status(responder: Fak
 @pytest.mark.parametrize("words", [("rollback", "--discard-writes"), ("finish", "--yes")])
 def test_an_old_run_under_the_lock_of_a_new_one(responder: FakeDriver, words: tuple[str, ...]) -> None:
     """Exit 6, with the holder's name and commands, never this run's own; and nothing is touched."""
-    old, new = (
-        responder.restore(),
-        responder.restore(code=4),
-    )  # the second is halted in its outage: its bump is too small
+    old = responder.restore()
+    new = responder.restore(code=4)  # halted in its outage: its bump is too small
     before = {name: host.tree() for name, host in responder.world.hosts.items()}
     typed = responder.runbook(words[0], old.id, *words[1:], code=6)
     assert re.search(
         f"m1, m2, m3: {new.id}, .*{re.escape(runs.user_at_machine())}, .*2026-04-09 14:00:00 UTC", typed.stderr
     )
-    steady_golden(error_of(typed))
+    steady_golden(extract_error(typed))
     assert typed.next[0] == f"runbook status {new.id}"
     assert any(command.startswith(f"runbook rollback {new.id}") for command in typed.next)
     assert "{" not in typed.stderr
@@ -182,7 +179,7 @@ def test_a_refused_run_tells_each_thing_once(responder: FakeDriver) -> None:
     assert "! m1, m2, m3: an old kernel → upgrade it" in typed.stderr
     assert typed.stderr.count("swap is on") == 1, "in the error, which has the advice too"
     assert re.search(r"✗ m1, m2, m3: swap is on\n      do: ssh m1 swapoff -a \(.* m2, m3\)", typed.stderr)
-    steady_golden(error_of(typed))
+    steady_golden(extract_error(typed))
     assert "rolled-back" not in typed.stderr
     assert typed.next == [f"runbook preview --check {responder.quoted}", f"runbook run {responder.quoted}"]
 
@@ -191,12 +188,15 @@ def test_a_refused_run_is_called_so(responder: FakeDriver) -> None:
     responder.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", ""))
     run = responder.restore(code=3)
     assert run.id not in responder.runbook("runs").stdout
-    assert responder.runbook("runs", "--all").stdout.splitlines()[1].split()[:2] == [run.id, "refused"]
+    listed_id, listed_state, *_ = responder.runbook("runs", "--all").stdout.splitlines()[1].split()
+    assert listed_id == run.id
+    assert listed_state == "refused"
     text = responder.runbook("status", run.id).stdout
     golden(text.splitlines()[0])
     assert explanation.UNCHANGED in text
     document = json.loads(responder.runbook("status", run.id, "--output", "json").stdout)
-    assert (document["state"], document["refused"]) == ("rolled-back", True)
+    assert document["state"] == "rolled-back"
+    assert document["refused"] is True
     typed = responder.runbook("resume", run.id, code=2)
     assert "nothing-to-resume" in typed.stderr
     golden(typed.stderr.splitlines()[0])
@@ -225,7 +225,7 @@ def test_the_verdict_comes_first(responder: FakeDriver) -> None:
     golden(lines_with(typed.stdout, "PREVIEW: "), typed.stderr.splitlines()[0])
     verdict = typed.stdout.partition("PREVIEW: ")[0]
     assert re.search(r"\n1 [a-z ]+ \(m1, m2\), 1 \w+; ", verdict)
-    assert [line.partition("   # ")[0] for line in typed.next] == [f"runbook preview --check {responder.quoted}"]
+    assert list_commands(typed) == [f"runbook preview --check {responder.quoted}"]
 
 
 def test_a_checked_preview_without_findings_ends_with_the_run_command(responder: FakeDriver) -> None:
@@ -244,12 +244,8 @@ def test_a_dry_run_is_the_checked_preview(responder: FakeDriver) -> None:
 
 
 def test_a_dry_run_that_cannot_start_prints_one_document(responder: FakeDriver) -> None:
-    assert (
-        json.loads(responder.runbook("run", "missing.yaml", "--dry-run", "--output", "json", code=2).stdout)[
-            "exit_code"
-        ]
-        == 2
-    )
+    typed = responder.runbook("run", "missing.yaml", "--dry-run", "--output", "json", code=2)
+    assert json.loads(typed.stdout)["exit_code"] == 2
 
 
 def test_other_ways_to_ask_for_a_dry_run_lead_to_it(responder: FakeDriver) -> None:
@@ -258,11 +254,11 @@ def test_other_ways_to_ask_for_a_dry_run_lead_to_it(responder: FakeDriver) -> No
 
 
 def test_ctrl_c_in_a_snapshot_command_names_the_plan(responder: FakeDriver) -> None:
-    def pressed(*_: object) -> None:
+    def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    everywhere(responder.patch, "runbook.backup.arguments.load_backup_plan", pressed)
-    assert commands_of(responder.runbook("snapshot", "save", "my plan.yaml", code=130)) == [
+    everywhere(responder.patch, "runbook.backup.arguments.load_backup_plan", interrupt)
+    assert list_commands(responder.runbook("snapshot", "save", "my plan.yaml", code=130)) == [
         "runbook snapshot save 'my plan.yaml'"
     ]
 
@@ -309,7 +305,9 @@ def test_a_checked_preview_in_json_is_one_document(responder: FakeDriver) -> Non
     responder.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
     typed = responder.runbook("preview", str(responder.plan_path), "--check", "--output", "json", code=3)
     document = json.loads(typed.stdout)
-    assert (document["blocking"], document["warnings"], document["exit_code"]) == (1, 0, 3)
+    assert document["blocking"] == 1
+    assert document["warnings"] == 0
+    assert document["exit_code"] == 3
     assert document["next"] == [f"runbook preview --check {responder.quoted}"]
 
 
@@ -378,7 +376,7 @@ def test_a_runs_plan_that_is_not_there_is_brought_back_by_adopt(responder: FakeD
         assert f"{run.plan_path}: No such file or directory" in typed.stderr
         assert "run-plan-missing" in typed.stderr
         again = " ".join(["runbook", *(w for w in words if w != "--yes")])
-        assert commands_of(typed)[1:] == [f"cp {responder.quoted} {run.plan_path}", again]
+        assert list_commands(typed)[1:] == [f"cp {responder.quoted} {run.plan_path}", again]
     assert run.id in responder.runbook("report", run.id).stdout
     assert json.loads(responder.runbook("report", run.id, "--output", "json").stdout)["run"] == run.id
     page = responder.runbook("report", run.id, "--output", "html").stdout
@@ -386,7 +384,7 @@ def test_a_runs_plan_that_is_not_there_is_brought_back_by_adopt(responder: FakeD
     assert f"<td>{run.id}</td>" in page
 
 
-def adopted(responder: FakeDriver, run: runs.Run, host: str = "10.0.1.10") -> str:
+def format_adopt_command(responder: FakeDriver, run: runs.Run, host: str = "10.0.1.10") -> str:
     login = f"--identity-file {responder.home / 'key'} --known-hosts-file {responder.home / 'known'}"
     return f"runbook adopt --host root@{host} --run {run.id} {login}"
 
@@ -397,10 +395,10 @@ def test_a_file_that_is_not_the_approved_plan_is_not_called_so(responder: FakeDr
     run.plan_path.unlink()
     responder.plan_path.write_text(responder.plan_path.read_text() + "# another one\n")
     known = responder.runbook("rollback", run.id, "--discard-writes", code=4)
-    assert commands_of(known)[1] == adopted(responder, run)
+    assert list_commands(known)[1] == format_adopt_command(responder, run)
     responder.plan_path.write_text(responder.plan_path.read_text().replace("name: fake", "name: other"))
     unknown = responder.runbook("rollback", run.id, "--discard-writes", code=4)
-    assert commands_of(unknown)[1] == f"runbook adopt --run {run.id} --host HOST"
+    assert list_commands(unknown)[1] == f"runbook adopt --run {run.id} --host HOST"
     golden(known.next[1], unknown.next[1])
 
 
@@ -410,11 +408,11 @@ def test_an_edited_plan_is_brought_back_and_the_same_command_typed_again(respond
     for words in (("rollback", run.id, "--discard-writes"), ("finish", run.id, "--yes"), ("report", run.id)):
         again = " ".join(["runbook", *(w for w in words if w != "--yes")])
         typed = responder.runbook(*words, code=2)
-        assert commands_of(typed) == [f"cp {responder.quoted} {run.plan_path}", again]
+        assert list_commands(typed) == [f"cp {responder.quoted} {run.plan_path}", again]
     golden(typed.next[0])
     responder.plan_path.unlink()
-    assert commands_of(responder.runbook("finish", run.id, "--yes", code=2)) == [
-        adopted(responder, run),
+    assert list_commands(responder.runbook("finish", run.id, "--yes", code=2)) == [
+        format_adopt_command(responder, run),
         f"runbook finish {run.id}",
     ]
 
@@ -450,10 +448,8 @@ def test_a_journal_that_cannot_be_bound_to_its_plan_is_damaged(responder: FakeDr
     assert "journal-damaged" in typed.stderr
 
 
-@pytest.mark.parametrize("words", [("status",), ("runs",), ("resume",), ("report",)])
-def test_a_journal_line_that_cannot_be_replayed_is_reported_as_damage(
-    responder: FakeDriver, words: tuple[str, ...]
-) -> None:
+@pytest.mark.parametrize("verb", ["status", "runs", "resume", "report"])
+def test_a_journal_line_that_cannot_be_replayed_is_reported_as_damage(responder: FakeDriver, verb: str) -> None:
     """Its chain is whole, and yet nobody can replay it: named, with exit code 4, and only for that run."""
     run = responder.restore()
     raw = run.journal_path.read_bytes().splitlines()
@@ -462,16 +458,18 @@ def test_a_journal_line_that_cannot_be_replayed_is_reported_as_damage(
     assert key is not None
     last = {name: value for name, value in last.items() if name not in INTEGRITY_FIELDS}
     run.journal_path.write_bytes(append_chained(key, last, after=run.journal_path.read_bytes()))
-    typed = responder.runbook(*words, code=0 if words == ("runs",) else 4)
+    typed = responder.runbook(verb, code=0 if verb == "runs" else 4)
     assert f"journal.jsonl:{len(raw) + 1}: " in typed.stdout + typed.stderr
-    assert words == ("runs",) or "journal-damaged" in typed.stderr
+    assert verb == "runs" or "journal-damaged" in typed.stderr
 
 
 def test_a_run_that_was_killed_before_its_first_line_has_a_name_and_never_began(responder: FakeDriver) -> None:
     run = responder.restore()
     run.journal_path.write_bytes(b"")
     document = json.loads(responder.runbook("status", run.id, "--output", "json").stdout)
-    assert (document["run"], document["never_began"], document["next"]) == (run.id, True, ["runbook run PLAN"])
+    assert document["run"] == run.id
+    assert document["never_began"] is True
+    assert document["next"] == ["runbook run PLAN"]
     text = responder.runbook("status", run.id).stdout
     assert replay_run(run).display_status in text
     assert "runbook resume" not in text
@@ -491,8 +489,8 @@ def test_a_forgotten_machine_hears_why_and_is_not_sent_to_resume(responder: Fake
         host.put(f"/var/lib/etcd-runbook/{run.id}/epoch", "7")
         host.put(f"/var/lib/etcd-runbook/{run.id}/journal.jsonl", run.journal_path.read_text())
     typed = responder.runbook("resume", run.id, code=6)
-    assert ": m1, m2, m3: " in error_of(typed)
-    golden(error_of(typed).splitlines()[0])
+    assert ": m1, m2, m3: " in extract_error(typed)
+    golden(extract_error(typed).splitlines()[0])
     adopt = f"runbook adopt --host root@10.0.1.10 --run {run.id} --identity-file {responder.home / 'key'}"
     for said in (typed, responder.runbook("status", run.id)):
         text = said.stdout + said.stderr
@@ -502,7 +500,7 @@ def test_a_forgotten_machine_hears_why_and_is_not_sent_to_resume(responder: Fake
         assert all(part in text for part in explanation.TAKEN_OVER)
     typed = responder.runbook("finish", run.id, "--yes", code=2)
     assert "run-not-finished" in typed.stderr
-    steady_golden(error_of(typed))
+    steady_golden(extract_error(typed))
 
 
 def test_a_rollback_whose_consent_nobody_knows_asks_for_it(responder: FakeDriver) -> None:
@@ -546,7 +544,8 @@ def test_not_confirmed_and_interrupted_at_the_question_say_that_nothing_was_chan
     with pytest.raises(RunbookError) as caught:
         build_confirmer(False, "runbook finish x")("Remove it?")
     error = caught.value
-    assert (error.code, error.next) == (code, ("runbook finish x",))
+    assert error.code == code
+    assert error.next == ("runbook finish x",)
     assert error.reference == {2: "not-confirmed", 130: "interrupted"}[code]
     golden(error.message, error.facts)
 
@@ -557,7 +556,7 @@ def test_ctrl_c_before_a_run_says_that_nothing_was_changed(responder: FakeDriver
 
     everywhere(responder.patch, "runbook.operate.planning.run_inputs.offline_inputs", interrupt)
     typed = responder.runbook("run", str(responder.plan_path), "--yes", code=130)
-    golden(error_of(typed))
+    golden(extract_error(typed))
 
 
 def test_a_second_ctrl_c_during_the_error_message_exits_with_130(responder: FakeDriver) -> None:
@@ -579,8 +578,8 @@ def test_a_silent_host_is_waited_for(responder: FakeDriver) -> None:
     typed = responder.runbook("rollback", run.id, "--discard-writes", code=4)
     assert "m2" in typed.stderr
     assert next_steps.SILENT_NOW_TEXT in typed.stderr
-    steady_golden(error_of(typed), typed.next[0])
-    assert commands_of(typed)[0] == f"runbook rollback {run.id} --discard-writes"
+    steady_golden(extract_error(typed), typed.next[0])
+    assert list_commands(typed)[0] == f"runbook rollback {run.id} --discard-writes"
     assert typed.next[1].startswith(f"runbook rollback {run.id} --discard-writes --without m2   # ")
 
 
@@ -611,26 +610,23 @@ def test_a_secret_that_is_mistyped(responder: FakeDriver) -> None:
     responder.plan_path.write_text(responder.plan_path.read_text() + "  verify: {secrets: [default/knwon]}\n")
     kubectl = type(responder.world.hosts["m1"])._run_kubectl
 
-    def without(self: object, argv: list[str], out: list[str], err: list[str]) -> object:
+    def run_kubectl(self: object, argv: list[str], out: list[str], err: list[str]) -> object:
         if any("knwon" in word for word in argv):
             err.append('Error from server (NotFound): secrets "knwon" not found\n')
-            return iter_code(1)
+            return exit_with(1)
         return kubectl(self, argv, out, err)  # type: ignore[arg-type]
 
     for host in responder.world.hosts.values():
-        host.own_programs["kubectl"] = lambda argv, out, err, host=host: without(host, argv, out, err)  # type: ignore[misc,assignment]
+        host.own_programs["kubectl"] = lambda argv, out, err, host=host: run_kubectl(host, argv, out, err)  # type: ignore[misc,assignment]
     typed = responder.runbook("run", str(responder.plan_path), "--yes", code=4)
     run = runs.all_runs()[0]
     assert 'm1, m2, m3: Error from server (NotFound): secrets "knwon" not found' in typed.stderr
     golden(lines_with(typed.stderr, LABELS[1]))
-    assert any(
-        command.startswith(f"runbook resume {run.id} --plan {responder.quoted}   # ")
-        and "spec.verify.secrets" in command
-        for command in typed.next
-    )
+    resume = f"runbook resume {run.id} --plan {responder.quoted}   # "
+    assert any("spec.verify.secrets" in command for command in typed.next if command.startswith(resume))
 
 
-def iter_code(code: int) -> Generator[None, None, int]:
+def exit_with(code: int) -> Generator[None, None, int]:
     yield from ()
     return code
 
@@ -642,9 +638,9 @@ def test_what_to_type_after_success_says_what_it_does(responder: FakeDriver) -> 
     typed = responder.runbook("run", str(responder.plan_path), "--yes")
     run = runs.all_runs()[0].id
     assert typed.stdout.splitlines()[0].startswith(f"{run}: complete")
-    assert {f"runbook finish {run}", f"runbook rollback {run} --discard-writes"} <= {
-        step.command for step in next_commands(typed.stdout)
-    }
+    commands = [step.command for step in next_commands(typed.stdout)]
+    assert f"runbook finish {run}" in commands
+    assert f"runbook rollback {run} --discard-writes" in commands
     steady_golden(typed.stdout.partition(LABELS[-1])[2])
 
 
@@ -653,7 +649,7 @@ def test_a_rollback_without_consent_is_not_sent_to_resume(responder: FakeDriver)
     typed = responder.runbook("rollback", code=2)
     assert typed.next[0].startswith(f"runbook rollback {run.id} --discard-writes")
     assert "resume" not in typed.stderr
-    steady_golden(error_of(typed))
+    steady_golden(extract_error(typed))
 
 
 def test_where_there_is_nothing_to_do_no_host_was_asked_and_it_says_so(responder: FakeDriver) -> None:
@@ -682,7 +678,7 @@ def test_a_plan_with_errors_ends_with_what_to_type(responder: FakeDriver) -> Non
     typed = responder.runbook("run", str(responder.plan_path), "--yes", code=2)
     assert typed.stderr.startswith(f"{responder.plan_path}:7:")
     golden(lines_with(typed.stderr, LABELS[0]))
-    assert [one.partition("   # ")[0] for one in typed.next] == [f"runbook validate {responder.quoted}"]
+    assert list_commands(typed) == [f"runbook validate {responder.quoted}"]
 
 
 # A fault of the program's own.
@@ -692,13 +688,13 @@ def test_a_missing_plan_file_leads_to_a_listing_of_its_directory(responder: Fake
     for name in ("nope.yaml", "no/such/plan.yaml"):
         for words in (("run", str(responder.home / name), "--yes"), ("preview", str(responder.home / name))):
             typed = responder.runbook(*words, code=2)
-            assert [one.partition("   # ")[0] for one in typed.next] == [f"ls -l {responder.home}"]
+            assert list_commands(typed) == [f"ls -l {responder.home}"]
 
 
 def test_a_labs_snapshot_into_no_directory_is_a_users_mistake(responder: FakeDriver) -> None:
     typed = responder.runbook("lab", "snapshot", str(responder.home / "no/x.db"), code=2)
     assert f" {responder.home / 'no'} " in typed.stderr
-    golden(error_of(typed))
+    golden(extract_error(typed))
 
 
 def test_a_crash_during_a_run_reports_the_state_and_advises_a_resume(responder: FakeDriver) -> None:
@@ -720,7 +716,7 @@ def test_a_crash_outside_a_run(responder: FakeDriver) -> None:
 
     everywhere(responder.patch, "runbook.operate.planning.run_inputs.offline_inputs", crash)
     typed = responder.runbook("run", str(responder.plan_path), "--yes", code=1)
-    golden(error_of(typed))
+    golden(extract_error(typed))
     assert typed.next[0].startswith("runbook runs")
 
 
@@ -763,7 +759,9 @@ def test_status_after_the_only_run_was_finished(responder: FakeDriver) -> None:
     (note,) = re.findall(r"^note +(.*)", text, re.MULTILINE)
     golden(note)
     document = json.loads(responder.runbook("status", "--output", "json").stdout)
-    assert (document["run"], document["closed"], document["all_closed"]) == (run.id, True, 1)
+    assert document["run"] == run.id
+    assert document["closed"] is True
+    assert document["all_closed"] == 1
     assert note not in responder.runbook("status", run.id).stdout
     assert "run-ambiguous" in responder.runbook("resume", code=2).stderr
 
@@ -773,7 +771,13 @@ def test_status_after_the_only_run_was_finished(responder: FakeDriver) -> None:
 
 @pytest.mark.parametrize(
     "words",
-    [("resume",), ("rollback",), ("rollback", "--discard-writes"), ("resume", "--plan", "x"), ("finish", "--yes")],
+    [
+        pytest.param(("resume",), id="resume"),
+        pytest.param(("rollback",), id="rollback"),
+        pytest.param(("rollback", "--discard-writes"), id="rollback with consent"),
+        pytest.param(("resume", "--plan", "x"), id="resume with another plan"),
+        pytest.param(("finish", "--yes"), id="finish"),
+    ],
 )
 def test_while_the_first_engine_lives_every_other_command_ends_with_6(
     responder: FakeDriver, words: tuple[str, ...]
@@ -786,7 +790,7 @@ def test_while_the_first_engine_lives_every_other_command_ends_with_6(
     assert "--discard-writes" not in typed.stderr
 
 
-def confirmed(meanwhile: Callable[[], object]) -> Callable[[str], None]:
+def build_confirm(meanwhile: Callable[[], object]) -> Callable[[str], None]:
     def confirm(_: str) -> None:
         meanwhile()
 
@@ -801,7 +805,7 @@ def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(respo
 
     run = responder.restore()
 
-    def meanwhile() -> None:
+    def get_stuck_in_a_rollback() -> None:
         responder.silent = {"m2"}
         responder.runbook("rollback", run.id, "--discard-writes", code=4)
         responder.silent = set()
@@ -809,7 +813,7 @@ def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(respo
     before = {name: host.tree() for name, host in responder.world.hosts.items()}
     view = json_lines.JsonView(io.StringIO())
     with pytest.raises(UsageError, match=run.id) as caught:
-        commands.finish(run, commands.FinishOptions(), confirmed(meanwhile), view)
+        commands.finish(run, commands.FinishOptions(), build_confirm(get_stuck_in_a_rollback), view)
     assert caught.value.reference == "run-moved-on"
     assert caught.value.next[0] == f"runbook status {run.id}"
     golden(caught.value.facts)
@@ -823,13 +827,13 @@ def test_finish_asks_without_holding_the_run(responder: FakeDriver) -> None:
     from runbook.view.progress import json_lines
 
     run, free = responder.restore(), []
-    confirm = confirmed(lambda: free.append(run.find_engine_process()))
+    confirm = build_confirm(lambda: free.append(run.find_engine_process()))
     commands.finish(run, commands.FinishOptions(), confirm, json_lines.JsonView(io.StringIO()))
     assert free == [None]
     assert replay_run(run).closed
 
 
-def absent_and_accepted(responder: FakeDriver) -> runs.Run:
+def restore_and_accept_without_m3(responder: FakeDriver) -> runs.Run:
     """A run that was complete without m3, accepted and closed; m3 is back."""
     responder.silent = {"m3"}
     run = responder.restore("--without", "m3")
@@ -840,7 +844,7 @@ def absent_and_accepted(responder: FakeDriver) -> runs.Run:
 
 def test_a_closed_run_is_not_resumed(responder: FakeDriver) -> None:
     """m3 was joined afresh, as the advice said: its etcd must not be stopped, nor old data swapped in."""
-    run = absent_and_accepted(responder)
+    run = restore_and_accept_without_m3(responder)
     assert replay_run(run).failures_accepted
     before = {name: host.tree() for name, host in responder.world.hosts.items()}
     for words in (("resume", run.id), ("resume", run.id, "--without", "m3")):
@@ -848,12 +852,12 @@ def test_a_closed_run_is_not_resumed(responder: FakeDriver) -> None:
     assert {name: host.tree() for name, host in responder.world.hosts.items()} == before
 
 
-def cannot_remove(responder: FakeDriver, name: str) -> None:
+def break_rm(responder: FakeDriver, name: str) -> None:
     """Its disk has become read-only, say."""
 
     def refuse(argv: list[str], out: list[str], err: list[str]) -> Generator[None, None, int]:
         err.append("rm: Input/output error\n")
-        return iter_code(1)
+        return exit_with(1)
 
     host = responder.world.hosts[name]
     host.own_programs["rm"] = host.programs["rm"] = refuse
@@ -863,7 +867,7 @@ def test_a_run_that_is_being_removed_is_not_resumed(responder: FakeDriver) -> No
     """`finish --accept` of a run that was not verified, and got half-way: there is no data left to go on with."""
     responder.findings["verify"].append(Finding("Nodes", "m1", Severity.BLOCKS, "2 of 3 nodes are ready", "wait"))
     run = responder.restore(code=7)
-    cannot_remove(responder, "m2")
+    break_rm(responder, "m2")
     responder.runbook("finish", run.id, "--accept", "--yes", code=4)
     before = {name: host.tree() for name, host in responder.world.hosts.items()}
     typed = responder.runbook("resume", run.id, code=2)
@@ -880,7 +884,7 @@ def test_a_host_that_is_gone_for_good_keeps_no_run_open(responder: FakeDriver) -
     assert "m3: " in typed.stderr
     assert set(responder.world.hosts["m1"].tree()) == before, "nothing was removed"
     assert not replay_run(run).finishing
-    assert commands_of(typed)[-1] == f"runbook finish {run.id} --accept"
+    assert list_commands(typed)[-1] == f"runbook finish {run.id} --accept"
     golden(typed.next[-1])
     assert "resume" not in typed.stderr
     typed = responder.runbook("finish", run.id, "--accept", "--yes")
@@ -908,14 +912,14 @@ def test_a_host_that_is_gone_for_good_keeps_no_run_open(responder: FakeDriver) -
 
 
 def test_a_node_that_was_absent_from_the_beginning_has_nothing_to_be_cleaned_of(responder: FakeDriver) -> None:
-    run = absent_and_accepted(responder)
+    run = restore_and_accept_without_m3(responder)
     golden(responder.runbook("finish", run.id).stdout.splitlines()[0])
 
 
 def test_a_host_that_answers_and_cannot_be_swept_is_not_accepted(responder: FakeDriver) -> None:
     """It can be mended; only silence is taken for good."""
     run = responder.restore()
-    cannot_remove(responder, "m2")
+    break_rm(responder, "m2")
     typed = responder.runbook("finish", run.id, "--accept", "--yes", code=4)
     assert "m2: " in typed.stderr
     assert not replay_run(run).closed
@@ -926,14 +930,22 @@ def test_the_lock_that_a_closed_run_left_is_told_with_its_removal(responder: Fak
     responder.silent = {"m3"}
     responder.runbook("finish", run.id, "--yes", "--accept")
     responder.silent = set()
-    lock(responder, "m3", text=held(run))
+    lock(responder, "m3", text=format_lock(run=run.id))
     responder.findings["preflight"].append(Finding("Locks", "m3", Severity.LOCKED_BY_OTHER_RUN, "held", "ask"))
     typed = responder.runbook("run", str(responder.plan_path), "--yes", code=6)
-    assert commands_of(typed)[0].endswith(f" root@10.0.1.12 rm {HOST_LOCK_PATH}")
+    assert list_commands(typed)[0].endswith(f" root@10.0.1.12 rm {HOST_LOCK_PATH}")
     golden(typed.next[0].partition("   # ")[2])
 
 
-@pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-"])
+@pytest.mark.parametrize(
+    "closed",
+    [
+        pytest.param("<&-", id="stdin"),
+        pytest.param(">&-", id="stdout"),
+        pytest.param("2>&-", id="stderr"),
+        pytest.param("<&- >&- 2>&-", id="all three"),
+    ],
+)
 def test_the_exit_code_is_unchanged_if_the_output_streams_are_closed(tmp_path: Path, closed: str) -> None:
     env = {**os.environ, "RUNBOOK_STATE_DIR": str(tmp_path)}
     (tmp_path / "p.yaml").write_text("x")

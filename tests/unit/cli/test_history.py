@@ -35,36 +35,41 @@ def _log(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("runbook.operate.forks.earlier_logs.read_events", lambda _, **options: iter(log))
 
 
-def history(*words: str, code: int = 0) -> Result:
-    done = CliRunner().invoke(cli, ["history", str(PLAN), *words], prog_name="runbook")
-    assert done.exit_code == code, done.output
-    return done
+def run_history(*words: str) -> Result:
+    return CliRunner().invoke(cli, ["history", str(PLAN), *words], prog_name="runbook")
 
 
 @pytest.mark.parametrize(
     ("words", "found"),
     [
-        (("--object", "deploy/web", "-n", "shop"), [WEB]),
-        (("--object", "deploy/web -n shop"), [WEB]),
-        (("--object", "deploy"), [API, WEB]),
-        (("--object", "/registry/deployments/"), [API, WEB]),
-        (("--object", "role/admin"), ["roles.iam.aws.io/admin"]),
-        (("-n=shop",), [API, WEB, SETTINGS]),
-        (("-n", "shop", "--since", "2026-04-09 16:05 +0200"), [WEB, SETTINGS]),
-        (("--object", "deploy", "--since", "2026-04-09 14:05:00 UTC"), [WEB]),
-        (("--object", "po", "--since", "7d"), [RECENT]),
-        (("--object", "po", "--since", "10m ago"), [RECENT]),
-        (("--object", "po", "--since", "30s ago"), []),
+        pytest.param(("--object", "deploy/web", "-n", "shop"), [WEB], id="an object and its namespace"),
+        pytest.param(("--object", "deploy/web -n shop"), [WEB], id="the namespace inside --object"),
+        pytest.param(("--object", "deploy"), [API, WEB], id="a kind"),
+        pytest.param(("--object", "/registry/deployments/"), [API, WEB], id="a key prefix"),
+        pytest.param(("--object", "role/admin"), ["roles.iam.aws.io/admin"], id="a custom resource"),
+        pytest.param(("-n=shop",), [API, WEB, SETTINGS], id="a namespace"),
+        pytest.param(("-n", "shop", "--since", "2026-04-09 16:05 +0200"), [WEB, SETTINGS], id="a time with an offset"),
+        pytest.param(("--object", "deploy", "--since", "2026-04-09 14:05:00 UTC"), [WEB], id="a time in UTC"),
+        pytest.param(("--object", "po", "--since", "7d"), [RECENT], id="a duration"),
+        pytest.param(("--object", "po", "--since", "10m ago"), [RECENT], id="a duration with ago"),
+        pytest.param(("--object", "po", "--since", "30s ago"), [], id="nothing is recent enough"),
     ],
 )
 def test_the_options_filter_the_listed_changes(words: tuple[str, ...], found: list[str]) -> None:
-    assert [change["object"] for change in json.loads(history(*words, "--output=json").stdout)["changes"]] == found
+    done = run_history(*words, "--output=json")
+    assert done.exit_code == 0, done.output
+    assert [change["object"] for change in json.loads(done.stdout)["changes"]] == found
 
 
 def test_a_name_that_cannot_be_an_object_is_an_error() -> None:
-    said = json.loads(history("--object", "deploy/web", "--output=json", code=2).stdout)
-    assert (said["reference"], WEB in json.dumps(said)) == ("wrong-usage", True)
-    golden(history("--object", "deploy/web", code=2).output)
+    as_json = run_history("--object", "deploy/web", "--output=json")
+    assert as_json.exit_code == 2, as_json.output
+    said = json.loads(as_json.stdout)
+    assert said["reference"] == "wrong-usage"
+    assert WEB in json.dumps(said)
+    as_text = run_history("--object", "deploy/web")
+    assert as_text.exit_code == 2, as_text.output
+    golden(as_text.output)
 
 
 @pytest.mark.parametrize(
@@ -76,15 +81,22 @@ def test_a_name_that_cannot_be_an_object_is_an_error() -> None:
     ],
 )
 def test_an_empty_result_lists_the_nearest_names(words: str, nearest: str) -> None:
-    found = json.loads(history(*words.split(), "--output=json").stdout)
-    assert (found["changes"], found["nearest"][0]) == ([], nearest)
-    golden(history(*words.split()).stdout)
+    as_json = run_history(*words.split(), "--output=json")
+    assert as_json.exit_code == 0, as_json.output
+    found = json.loads(as_json.stdout)
+    assert found["changes"] == []
+    assert found["nearest"][0] == nearest
+    as_text = run_history(*words.split())
+    assert as_text.exit_code == 0, as_text.output
+    golden(as_text.stdout)
 
 
 def test_a_time_without_a_zone_is_refused_with_utc_and_local_suggestions() -> None:
     with time_zone(BERLIN):
-        said = history("--since", "2026-04-09 16:05", code=2).output
-    assert ("2026-04-09T16:05:00Z" in said, "2026-04-09T16:05:00+02:00" in said) == (True, True)
+        done = run_history("--since", "2026-04-09 16:05")
+    assert done.exit_code == 2, done.output
+    assert "2026-04-09T16:05:00Z" in done.output
+    assert "2026-04-09T16:05:00+02:00" in done.output
 
 
 @pytest.fixture
@@ -95,11 +107,14 @@ def _burst(monkeypatch: pytest.MonkeyPatch, _log: None) -> None:
 
 @pytest.mark.usefixtures("_burst")
 def test_the_command_for_a_burst_has_the_plan_and_the_namespace() -> None:
-    assert f"runbook revert --plan {PLAN} -n shop --to 19 --through 31\n" in history("-n", "shop").stdout
+    done = run_history("-n", "shop")
+    assert done.exit_code == 0, done.output
+    assert f"runbook revert --plan {PLAN} -n shop --to 19 --through 31\n" in done.stdout
 
 
 @pytest.mark.usefixtures("_burst")
 @pytest.mark.parametrize("option", ["--all", "--output=json"])
 def test_each_change_of_a_burst_can_still_be_listed(option: str) -> None:
-    listing = history(option).stdout
-    assert all(f"secrets/shop/s{n}" in listing for n in range(20, 32))
+    done = run_history(option)
+    assert done.exit_code == 0, done.output
+    assert all(f"secrets/shop/s{n}" in done.stdout for n in range(20, 32))

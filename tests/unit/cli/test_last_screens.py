@@ -38,6 +38,7 @@ pytestmark = pytest.mark.slow
 PROGRAMS = ("runbook ", "kubectl ", "ssh ", "etcdctl ")
 LONG = "the kubelet does not answer on its own port, and its log has no line since the last start of the host"
 MANY = [Finding(f"Check{n}", "m2", Severity.WARNS, f"{n}: {LONG}", "read the kubelet's log") for n in range(12)]
+KUBEADM_WARNINGS = {"ApiAddress", "EtcdVersion", "RestoreNeeded", "WhatIsLost"}
 
 
 class ScreenReader:
@@ -46,12 +47,12 @@ class ScreenReader:
     def __init__(self, responder: FakeDriver, size: tuple[int, int]) -> None:
         self.responder, self.size = responder, size
 
-    def sees(self, *words: str, code: int = 0) -> str:
+    def assert_screen_after(self, *words: str, code: int = 0) -> str:
         """Type a command, and return the last screen. The progress is left out: it has its own screens."""
         typed = self.responder.runbook(*words, code=code)
-        return self.shown(typed.stdout + "".join(typed.stderr.partition("Error: ")[1:]) + "$")
+        return self.assert_screen_of(typed.stdout + "".join(typed.stderr.partition("Error: ")[1:]) + "$")
 
-    def shown(self, text: str) -> str:
+    def assert_screen_of(self, text: str) -> str:
         """Return the last screen after this text, and compare it with its record."""
         text = text.replace(str(self.responder.home), "/home/ops")
         too_long = [line.strip() for line in text.splitlines() if len(line) > self.size[0]]
@@ -84,35 +85,46 @@ def test_triage_comes_first_if_a_disk_may_have_newer_data(you):
     assert second == "  runbook run plan.yaml"
 
 
-@pytest.mark.parametrize("more", [[], MANY], ids=["usual", "many-warnings"])
+@pytest.mark.parametrize("more", [pytest.param([], id="usual"), pytest.param(MANY, id="many-warnings")])
 def test_a_preview_that_passed(you, more):
     lost = Finding(
         "WhatIsLost", "", Severity.WARNS, "386 objects are gone afterwards", "use a newer snapshot", rank=Rank.DATA
     )
     you.responder.findings["preflight"] = [*more, *(f for f in USUAL if f.check != lost.check), lost]
-    screen = you.sees("preview", "--check", "plan.yaml")
+    screen = you.assert_screen_after("preview", "--check", "plan.yaml")
     assert "PASSED" in screen
     assert "…" not in screen.partition("PASSED")[2]
     assert f"! {lost.saw}\n" in screen
     assert re.search(r"\n  runbook run plan.yaml\ndigest: [0-9a-f]{64}\n\$$", screen)
 
 
-@pytest.mark.parametrize("more", [[], [replace(f, severity=Severity.BLOCKS) for f in MANY]], ids=["one", "many"])
+@pytest.mark.parametrize(
+    "more", [pytest.param([], id="one"), pytest.param([replace(f, severity=Severity.BLOCKS) for f in MANY], id="many")]
+)
 def test_a_preview_that_was_refused(you, more):
     you.responder.findings["preflight"] = [*USUAL, FULL, *more]
-    screen = you.sees("preview", "--check", "plan.yaml", code=3)
+    screen = you.assert_screen_after("preview", "--check", "plan.yaml", code=3)
     assert f"Error: {1 + len(more)} " in screen
     assert f"✗ m3: {FULL.saw}\n" in screen
     assert screen.endswith("\n  runbook preview --check plan.yaml\n$")
 
 
 @pytest.mark.parametrize("you", [(0, 0)], ids=["pipe"], indirect=True)
-@pytest.mark.parametrize("option", ["", "--explain", "--commands", "--scripts"])
+@pytest.mark.parametrize(
+    "option",
+    [
+        pytest.param("", id="no option"),
+        pytest.param("--explain", id="--explain"),
+        pytest.param("--commands", id="--commands"),
+        pytest.param("--scripts", id="--scripts"),
+    ],
+)
 def test_a_blocked_dry_run_prints_its_finding_once_and_the_steps_only_on_request(you, option):
     you.responder.findings["preflight"] = [*USUAL, FULL, MANY[0]]
     typed = you.responder.runbook("preview", "--check", *option.split(), "plan.yaml", code=3)
     said = typed.stdout + typed.stderr
-    assert said.count(FULL.saw) == said.count(MANY[0].saw) == 1
+    assert said.count(FULL.saw) == 1
+    assert said.count(MANY[0].saw) == 1
     assert ("Stop etcd" in said) == bool(option)
     assert re.fullmatch("digest: [0-9a-f]{64}", typed.stdout.splitlines()[-1])
 
@@ -131,20 +143,22 @@ def test_the_questions_of_rollback_and_finish_name_the_cluster_and_wrap_between_
         rollback(run, RollbackOptions(discard_writes=True), listener_for("text"), Consent(decline))
     with pytest.raises(UsageError):
         finish(run, FinishOptions(), decline, listener_for("text"))
-    assert [f"Cluster fake, run {run.id}" in question.splitlines()[-12:] for question in questions] == [True, True]
+    of_rollback, of_finish = questions
+    assert f"Cluster fake, run {run.id}" in of_rollback.splitlines()[-12:]
+    assert f"Cluster fake, run {run.id}" in of_finish.splitlines()[-12:]
     assert max(len(line) for question in questions for line in question.splitlines()) <= 80
 
 
 def test_a_run_refused_for_a_dead_host(you):
     you.responder.findings["preflight"] = dead("m3")
-    screen = you.sees("run", "plan.yaml", "--yes", code=3)
+    screen = you.assert_screen_after("run", "plan.yaml", "--yes", code=3)
     assert re.search(r"^Error: .*✗ m3: ", screen, re.MULTILINE)
     assert screen.endswith(" --without m3\n$")
 
 
 def test_a_full_disk(you):
     you.responder.world.etcdutl_fails = "m3"
-    screen = you.sees("run", "plan.yaml", "--yes", code=3)
+    screen = you.assert_screen_after("run", "plan.yaml", "--yes", code=3)
     assert screen.startswith("Error: m3: ")
     assert MAKE_ROOM in " ".join(screen.split())
     assert "no space left" not in screen
@@ -153,7 +167,7 @@ def test_a_full_disk(you):
 
 def test_the_result_screen_shows_the_loss_and_the_finish_and_rollback_commands(you):
     you.responder.findings["verify"] = MANY[:6]
-    screen = you.sees("run", "plan.yaml", "--yes")
+    screen = you.assert_screen_after("run", "plan.yaml", "--yes")
     run = all_runs()[0].id
     assert f"{run}: complete" in screen
     assert "You lost:" in screen
@@ -161,8 +175,8 @@ def test_the_result_screen_shows_the_loss_and_the_finish_and_rollback_commands(y
     assert screen.endswith(f"\n  runbook rollback {run} --discard-writes\n$")
 
 
-def on_kubeadm(you: ScreenReader) -> None:
-    """The real checks' findings on a cluster with a load balancer, kube-proxy, a CNI, and an etcd with known bugs."""
+def use_kubeadm_findings(you: ScreenReader) -> None:
+    """Use the real checks' findings on a cluster with a load balancer, kube-proxy, a CNI, and known bugs in etcd."""
 
     def change(n, command, healthy):
         if API_URLS_SCRIPT in command.argv:
@@ -178,25 +192,31 @@ def on_kubeadm(you: ScreenReader) -> None:
     verified = healthy_cluster.findings(change, group="verify")
     you.responder.findings["preflight"] = healthy_cluster.findings(CASES["accident"], change)
     you.responder.findings["verify"] = [replace(f, data=add_ons) if f.check == "WorkByHand" else f for f in verified]
-    warned = {f.check for f in you.responder.findings["preflight"] if f.severity is not Severity.OK}
-    assert warned == {"ApiAddress", "EtcdVersion", "RestoreNeeded", "WhatIsLost"}
+
+
+def list_warning_checks(you: ScreenReader) -> set[str]:
+    return {f.check for f in you.responder.findings["preflight"] if f.severity is not Severity.OK}
 
 
 @pytest.mark.parametrize("you", [(80, 24)], ids=["80x24"], indirect=True)
 def test_a_whole_preview_has_52_lines_and_explain_has_the_rest(you):
-    on_kubeadm(you)
+    use_kubeadm_findings(you)
+    assert list_warning_checks(you) == KUBEADM_WARNINGS
     short = you.responder.runbook("preview", "--check", "plan.yaml").stdout
     golden(short)
     assert Screen(80).count_rows(short.splitlines()) <= 52
     for more in ("--explain", "--output=json"):
         whole = you.responder.runbook("preview", "--check", more, "plan.yaml").stdout
-        assert all(part in whole and part not in short for part in ("disk-space", "10.0.1.100"))
+        for part in ("disk-space", "10.0.1.100"):
+            assert part in whole
+            assert part not in short
         assert short.split()[-1] in whole
 
 
 @pytest.mark.parametrize("you", [(80, 24)], ids=["80x24"], indirect=True)
 def test_a_whole_result_has_24_lines(you):
-    on_kubeadm(you)
+    use_kubeadm_findings(you)
+    assert list_warning_checks(you) == KUBEADM_WARNINGS
     found = you.responder.findings
     found["preflight"] = [f for f in found["preflight"] if "about" not in f.data]
     said = you.responder.runbook("run", "plan.yaml", "--yes").stdout
@@ -205,7 +225,7 @@ def test_a_whole_result_has_24_lines(you):
     assert EndpointAnswers.proves in " ".join(said.split())
 
 
-@pytest.mark.parametrize("you", [(80, 24), (0, 0)], ids=["terminal", "pipe"], indirect=True)
+@pytest.mark.parametrize("you", [pytest.param((80, 24), id="terminal"), pytest.param((0, 0), id="pipe")], indirect=True)
 def test_a_tall_result_says_everything_once(you):
     you.responder.findings["verify"] = MANY
     said = " ".join(you.responder.runbook("run", "plan.yaml", "--yes").stdout.split())
@@ -228,7 +248,7 @@ def test_the_result_after_all_data_was_lost(you):
         Finding("KubeletObeys", "", Severity.WARNS, "no API server"),
         Finding("KeptServer", "m1", Severity.WARNS, "no etcd program"),
     ]
-    screen = " ".join(you.sees("run", "plan.yaml", "--yes").split())
+    screen = " ".join(you.assert_screen_after("run", "plan.yaml", "--yes").split())
     assert "You lost:" in screen
     assert not re.search("[Ww]arning|old data is kept|rollback", screen)
 
@@ -236,14 +256,14 @@ def test_the_result_after_all_data_was_lost(you):
 def test_a_halt_in_the_outage_and_its_status(you):
     act = FakeHosts.act
 
-    def power_fails(hosts, actions, key, witness):
+    def cut_power(hosts, actions, key, witness):
         if key.startswith("SwapData."):
             you.responder.world.hosts["m3"].reachable = False
         return act(hosts, actions, key, witness)
 
-    you.responder.patch.setattr(FakeHosts, "act", power_fails)
+    you.responder.patch.setattr(FakeHosts, "act", cut_power)
     for words, code in ((("run", "plan.yaml", "--yes"), 4), (("status",), 0)):
-        screen = you.sees(*words, code=code)
+        screen = you.assert_screen_after(*words, code=code)
         run = all_runs()[0].id
         assert re.search(r"halted.*?m3: ", screen, re.DOTALL)
         assert re.search(rf"\n  # .*m3.*\n  runbook resume {run}\n", screen)
@@ -255,13 +275,13 @@ def test_the_prompt_shows_the_loss_and_the_diff_command_on_one_screen(you):
     source = replace(plan.snapshot, source="file:///srv/etcd.db", path=Path("/srv/etcd.db"))
     plan = replace(plan, snapshot=source, file=Path("plan.yaml"))
     question = consent.render(plan, healthy_cluster.RUN_INPUTS, healthy_cluster.findings(CASES["accident"]))
-    screen = you.shown(f"{question}\n\nType {plan.name} to continue: ")
+    screen = you.assert_screen_of(f"{question}\n\nType {plan.name} to continue: ")
     assert "390" in screen
     assert "runbook snapshot diff " in screen
 
 
 def test_triage(you):
     made = sketches.report(sketches.cluster("expired up silent", alarms=("NOSPACE",)))
-    screen = you.shown(f"{made.text(Screen.current())}\n$")
+    screen = you.assert_screen_of(f"{made.text(Screen.current())}\n$")
     assert " ".join(made.ways[0].why.split()[:3]) in screen
     assert next(step.command for step in made.ways[0].steps if step.command) in screen.replace("\n", "")

@@ -38,14 +38,18 @@ WRONG = {
 
 
 @pytest.mark.parametrize("case", WRONG)
-@pytest.mark.parametrize("option", [("--output", "json"), ("--output=json",)], ids=["two words", "one word"])
+@pytest.mark.parametrize(
+    "option", [pytest.param(("--output", "json"), id="two words"), pytest.param(("--output=json",), id="one word")]
+)
 def test_a_wrong_command_line_is_an_error_like_any_other(
     responder: FakeDriver, case: str, option: tuple[str, ...]
 ) -> None:
     words = WRONG[case]
     *before, found = [json.loads(line) for line in responder.runbook(*words, *option, code=2).stdout.splitlines()]
     assert [line["event"] for line in before] == (["format"] if words[0] in ("run", "resume", "rollback") else [])
-    assert (found["event"], found["reference"], found["exit_code"]) == ("result", "wrong-usage", 2)
+    assert found["event"] == "result"
+    assert found["reference"] == "wrong-usage"
+    assert found["exit_code"] == 2
     assert found["next"][0].endswith(" --help")
     other = json.loads(responder.runbook("status", "none", "--output", "json", code=2).stdout)
     assert set(found) == set(other)
@@ -64,16 +68,16 @@ def test_people_see_the_usage_and_no_json(responder: FakeDriver) -> None:
 PIPES = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
 
 
-def ran(tmp_path: Path, *words: object, code: str = "", encoding: str = "", **streams: Any) -> Any:
-    """The program, or this code in its place, as a process that has ended. ``streams``: other places than pipes."""
+def run_process(tmp_path: Path, *words: object, code: str = "", encoding: str = "", **streams: Any) -> Any:
+    """Run the program, or this code in its place, to its end. ``streams``: other places than pipes."""
     env = {**os.environ, "RUNBOOK_STATE_DIR": str(tmp_path / "state")}
     env |= {"PYTHONIOENCODING": encoding} if encoding else {}
     argv = [sys.executable, *(("-c", code) if code else ("-m", "runbook")), *map(str, words)]
     return subprocess.run(argv, env=env, timeout=60, check=False, **{**PIPES, **streams})
 
 
-def without_reader() -> int:
-    """The end of a pipe that nobody reads any more."""
+def open_pipe_without_reader() -> int:
+    """Return the end of a pipe that nobody reads any more."""
     reader, writer = os.pipe()
     os.close(reader)
     return writer
@@ -81,7 +85,7 @@ def without_reader() -> int:
 
 @pytest.mark.parametrize("encoding", ["latin-1", "utf-8"])
 def test_a_character_that_the_terminal_lacks_is_escaped(tmp_path: Path, encoding: str) -> None:
-    done = ran(tmp_path, "validate", "✓.yaml", encoding=encoding)
+    done = run_process(tmp_path, "validate", "✓.yaml", encoding=encoding)
     assert done.returncode == 2
     assert "✓.yaml".encode(encoding, "backslashreplace") in done.stdout + done.stderr
 
@@ -90,8 +94,8 @@ def test_a_closed_output_pipe_does_not_change_the_exit_code(tmp_path: Path) -> N
     bad = tmp_path / "bad.yaml"
     bad.write_text("kind: EtcdRestore\n")
     for words, code in ((("preview", PLAN), 0), (("validate", bad, "--output", "json"), 2)):
-        writer = without_reader()
-        done = ran(tmp_path, *words, stdout=writer)
+        writer = open_pipe_without_reader()
+        done = run_process(tmp_path, *words, stdout=writer)
         os.close(writer)
         assert done.returncode == code
         assert b"internal" not in done.stderr
@@ -99,11 +103,11 @@ def test_a_closed_output_pipe_does_not_change_the_exit_code(tmp_path: Path) -> N
 
 def test_a_full_disk_behind_the_output_is_not_reported_as_a_bug(tmp_path: Path) -> None:
     with open("/dev/full", "w") as full:
-        done = ran(tmp_path, "runs", "--output", "json", stdout=full)
+        done = run_process(tmp_path, "runs", "--output", "json", stdout=full)
         assert done.returncode == 2
         assert b"output-unwritable" in done.stderr
-        assert ran(tmp_path, "status", "none", "--output", "json", stdout=full, stderr=full).returncode == 2
-        assert ran(tmp_path, "preview", PLAN, stderr=full).returncode == 0
+        assert run_process(tmp_path, "status", "none", "--output", "json", stdout=full, stderr=full).returncode == 2
+        assert run_process(tmp_path, "preview", PLAN, stderr=full).returncode == 0
     assert not list((tmp_path / "state").glob("crash-*"))
 
 
@@ -119,7 +123,7 @@ main()
 
 
 def test_a_bug_leaves_a_report_without_secrets(tmp_path: Path) -> None:
-    done = ran(tmp_path, "runs", code=CRASH)
+    done = run_process(tmp_path, "runs", code=CRASH)
     assert done.returncode == 1
     (report,) = (tmp_path / "state").glob("crash-*.log")
     assert str(report) in done.stderr.decode()
@@ -133,17 +137,17 @@ def test_a_bug_leaves_a_report_without_secrets(tmp_path: Path) -> None:
 
 def test_a_bug_on_a_full_disk_is_still_shown(tmp_path: Path) -> None:
     (tmp_path / "state").write_text("not a directory")
-    done = ran(tmp_path, "runs", code=CRASH)
+    done = run_process(tmp_path, "runs", code=CRASH)
     assert done.returncode == 1
     assert b"KeyError" in done.stderr
     assert b"crash-" not in done.stderr
 
 
 def test_a_bug_during_a_run_leaves_a_report_too(responder: FakeDriver) -> None:
-    def broken(_: object) -> None:
+    def crash(_: object) -> None:
         raise RuntimeError("token: hunter22")
 
-    responder.patch.setattr("runbook.engine.engine.Engine.run_forward", broken)
+    responder.patch.setattr("runbook.engine.engine.Engine.run_forward", crash)
     typed = responder.runbook("run", str(responder.plan_path), "--yes", code=1)
     (report,) = (responder.home / "state").glob("crash-*.log")
     assert str(report) in typed.stderr
@@ -153,7 +157,7 @@ def test_a_bug_during_a_run_leaves_a_report_too(responder: FakeDriver) -> None:
 
 def test_help_reports_that_its_output_cannot_be_written_to_a_full_disk(tmp_path: Path) -> None:
     with Path("/dev/full").open("w") as full:
-        done = ran(tmp_path, "--help", stdout=full)
+        done = run_process(tmp_path, "--help", stdout=full)
     assert done.returncode == 2
     assert b"output-unwritable" in done.stderr
 
@@ -165,5 +169,5 @@ def test_a_long_preview_is_paged_on_a_terminal(tmp_path: Path, monkeypatch: pyte
     monkeypatch.setenv("PAGER", str(pager))
     leader, follower = os.openpty()
     with os.fdopen(leader), os.fdopen(follower) as terminal:
-        assert ran(tmp_path, "preview", "--commands", PLAN, stdin=terminal, stdout=terminal).returncode == 0
+        assert run_process(tmp_path, "preview", "--commands", PLAN, stdin=terminal, stdout=terminal).returncode == 0
     assert (tmp_path / "pager.got").read_text().splitlines()[-1].startswith("digest: ")

@@ -18,8 +18,8 @@ from tests.unit.drill.conftest import drills as drills
 FROM_KUBERNETES = {"spec.nodeName": "m2", "status.hostIP": "10.0.1.11"}
 
 
-def parsed(words):
-    """The command's name, and the values of all that was given. The command does not run."""
+def require_valid_command(words):
+    """Return the command's name, and the values of all that was given. The command does not run."""
     seen = []
 
     def note(ctx, *_, **values):
@@ -34,8 +34,8 @@ def parsed(words):
     return seen[-1]
 
 
-def of_pod(documents):
-    """The commands of runbook in the CronJob's pod, in their order. A variable that the pod lacks is a KeyError."""
+def require_pod_commands(documents):
+    """Return runbook's commands in the CronJob's pod, in their order. A variable that the pod lacks is a KeyError."""
     (job,) = (one["spec"]["jobTemplate"]["spec"] for one in documents if one["kind"] == "CronJob")
     pod, found = job["template"]["spec"], []
     for container in (*pod.get("initContainers", ()), *pod["containers"]):
@@ -47,21 +47,21 @@ def of_pod(documents):
             lines = [shlex.split(line, comments=True) for line in lines[0][-1].splitlines()]
         for words in lines:
             if words[:1] == ["runbook"]:
-                found.append(parsed([expanded(word, env) for word in words[1:]]))
+                found.append(require_valid_command([expand_variables(word, env) for word in words[1:]]))
     return found
 
 
-def expanded(word, env):
+def expand_variables(word, env):
     return re.sub(r"\$\(?(\w+)\)?", lambda name: env[name[1]], word)
 
 
-def of_units(text):
-    return [parsed(shlex.split(line)[1:]) for line in re.findall(r"^ExecStart=(.*)", text, re.MULTILINE)]
+def require_unit_commands(text):
+    return [require_valid_command(shlex.split(line)[1:]) for line in re.findall(r"^ExecStart=(.*)", text, re.MULTILINE)]
 
 
 def test_the_commands_in_the_backup_cronjob_have_the_expected_arguments(tmp_path):
     plan, file = "/etc/runbook/backup.yaml", "/work/snapshot.db"
-    assert of_pod(cronjob(make_backup_plan(tmp_path))) == [
+    assert require_pod_commands(cronjob(make_backup_plan(tmp_path))) == [
         ("verify", file),
         ("push", "/etc/kubernetes/pki", plan, file, "3.6.5", "m2"),
         ("prune", plan, "True"),
@@ -70,19 +70,21 @@ def test_the_commands_in_the_backup_cronjob_have_the_expected_arguments(tmp_path
 
 def test_the_command_in_the_drill_cronjob_has_the_expected_arguments(drills):
     rendered = drills.type("drill", "schedule", drills.plan(**POD))
-    assert of_pod(yaml.safe_load_all(rendered)) == [("run", "/etc/runbook/plan/drill.yaml")]
+    assert require_pod_commands(yaml.safe_load_all(rendered)) == [("run", "/etc/runbook/plan/drill.yaml")]
 
 
-@pytest.mark.parametrize(("options", "verb"), [((), "drill"), (("--verify",), "verify")])
+@pytest.mark.parametrize(
+    ("options", "verb"), [pytest.param((), "drill", id="drill"), pytest.param(("--verify",), "verify", id="verify")]
+)
 def test_the_command_in_the_fleet_job_has_the_expected_arguments(drills, options, verb):
     rendered = drills.type("fleet", "schedule", EXAMPLE, *options)
-    assert of_pod(yaml.safe_load_all(rendered)) == [(verb, "/etc/runbook/plan/fleet.yaml", "7")]
+    assert require_pod_commands(yaml.safe_load_all(rendered)) == [(verb, "/etc/runbook/plan/fleet.yaml", "7")]
 
 
 def test_the_commands_in_the_systemd_services_have_the_expected_arguments(drills):
     plan = make_backup_plan(drills.home, follow={"every": "5s"})
     rendered = "".join(units(plan, Path("/bin/runbook")).values())
-    assert of_units(rendered) == [("save", str(plan.file)), ("follow", str(plan.file))]
+    assert require_unit_commands(rendered) == [("save", str(plan.file)), ("follow", str(plan.file))]
     drill_units = drills.type("drill", "schedule", drills.plan(), "--systemd")
     is_scheduled = "True"
-    assert of_units(drill_units) == [("run", str(drills.plan()), is_scheduled)]
+    assert require_unit_commands(drill_units) == [("run", str(drills.plan()), is_scheduled)]

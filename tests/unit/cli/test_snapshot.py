@@ -59,7 +59,7 @@ class StoreKeeper(ProcessDriver):
         own = {"TMPDIR": str(self.home), "RUNBOOK_AGE_IDENTITY": str(self.home / "identity.txt")}
         return super().environment() | own
 
-    def left(self) -> list[str]:
+    def list_leftovers(self) -> list[str]:
         known = {"store", "identity.txt", self.plan.name, "state"}
         return sorted(n for n in os.listdir(self.home) if n not in known)
 
@@ -92,7 +92,9 @@ def test_a_snapshot_found_damaged_is_no_longer_the_newest_and_displaces_no_good_
     assert responder.document("snapshot", "verify", f"{responder.store.url}?latest=verified")["name"] == old.name
 
 
-@pytest.mark.parametrize(("last", "hours"), [(1, 0), (2, 2)], ids=["the only one", "an old mark"])
+@pytest.mark.parametrize(
+    ("last", "hours"), [pytest.param(1, 0, id="the only one"), pytest.param(2, 2, id="an old mark")]
+)
 def test_prune_does_not_leave_only_damaged_snapshots(responder: StoreKeeper, last: int, hours: int) -> None:
     old, newer = responder.put(days=5), [responder.put(days=days) for days in range(last)]
     for sidecar in newer:
@@ -100,9 +102,8 @@ def test_prune_does_not_leave_only_damaged_snapshots(responder: StoreKeeper, las
         aged = replace(sidecar, verified=rfc3339(datetime.now(UTC) - timedelta(hours=hours)))
         responder.store.write(sidecar.name + SUFFIX, [aged.to_json().encode()], overwrite=True)
     responder.write(keep={"last": last, "daily": 0, "weekly": 0, "monthly": 0})
-    progress, _, error = responder.runbook("snapshot", "prune", responder.plan, "--yes", code=3).stderr.partition(
-        "Error: "
-    )
+    refused = responder.runbook("snapshot", "prune", responder.plan, "--yes", code=3)
+    progress, _, error = refused.stderr.partition("Error: ")
     assert newer[0].name in progress
     assert newer[0].name in error
     assert responder.document("snapshot", "list", responder.plan)["newest"] != newer[0].name
@@ -160,7 +161,15 @@ def test_in_one_place_each_plan_has_its_own_newest(responder: StoreKeeper) -> No
     assert re.search(r" 2 \w+: prod, prod-eu1", refused.stderr)
 
 
-@pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGTERM, signal.SIGHUP, signal.SIGINT])
+@pytest.mark.parametrize(
+    "how",
+    [
+        pytest.param(signal.SIGKILL, id="SIGKILL"),
+        pytest.param(signal.SIGTERM, id="SIGTERM"),
+        pytest.param(signal.SIGHUP, id="SIGHUP"),
+        pytest.param(signal.SIGINT, id="SIGINT"),
+    ],
+)
 def test_an_interrupted_fetch_leaves_no_part_of_the_plain_snapshot(responder: StoreKeeper, how: signal.Signals) -> None:
     """The store is a pipe's end, so that it stops half-way."""
     told = responder.put()
@@ -179,7 +188,7 @@ def test_an_interrupted_fetch_leaves_no_part_of_the_plain_snapshot(responder: St
         process.send_signal(how)
         process.communicate(timeout=20)
     assert process.returncode in (-how, 130)
-    assert responder.left() == []
+    assert responder.list_leftovers() == []
 
 
 def test_a_fetched_snapshot_gets_its_file_name_only_once_it_is_complete(responder: StoreKeeper) -> None:
@@ -193,7 +202,7 @@ def test_a_fetched_snapshot_gets_its_file_name_only_once_it_is_complete(responde
     plain.unlink()
     damage(responder.store.path / told.name)
     responder.runbook("snapshot", "fetch", f"{responder.store.url}/{told.name}", code=3)
-    assert responder.left() == []
+    assert responder.list_leftovers() == []
 
 
 def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(responder: StoreKeeper) -> None:
@@ -218,12 +227,13 @@ def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(responder: S
 @pytest.mark.parametrize(
     "text",
     [
-        "[" * 100_000,
-        '{"apiVersion": "runbook/v1", "kind": "EtcdSnapshot", "at": "0001-01-01T00:00:00+23:59"}',
-        "\x00\xff",
-        '"' + "x" * 100,
+        pytest.param("[" * 100_000, id="deep"),
+        pytest.param(
+            '{"apiVersion": "runbook/v1", "kind": "EtcdSnapshot", "at": "0001-01-01T00:00:00+23:59"}', id="year-1"
+        ),
+        pytest.param("\x00\xff", id="binary"),
+        pytest.param('"' + "x" * 100, id="unclosed"),
     ],
-    ids=["deep", "year-1", "binary", "unclosed"],
 )
 def test_one_odd_sidecar_ends_nothing(responder: StoreKeeper, text: str) -> None:
     good = responder.put()
@@ -251,11 +261,14 @@ def test_a_cluster_s_name_in_a_sidecar_cannot_steer_a_terminal(responder: StoreK
 @pytest.mark.parametrize(
     "words",
     [
-        ("list", "s3://AKIA:SECRETKEY@bucket/x"),
-        ("verify", "s3://AKIA:SECRETKEY@bucket/x/a.db"),
-        ("fetch", "s3://AKIA:SECRETKEY@bucket/x?latest=verified"),
-        ("save", "s3://AKIA:SECRETKEY@bucket/x"),
-        ("push", "PLAIN", "STORE", "--name", "prod", "--recipient", "AGE-SECRET-KEY-1SECRETKEY"),
+        pytest.param(("list", "s3://AKIA:SECRETKEY@bucket/x"), id="list with a key in the URL"),
+        pytest.param(("verify", "s3://AKIA:SECRETKEY@bucket/x/a.db"), id="verify with a key in the URL"),
+        pytest.param(("fetch", "s3://AKIA:SECRETKEY@bucket/x?latest=verified"), id="fetch with a key in the URL"),
+        pytest.param(("save", "s3://AKIA:SECRETKEY@bucket/x"), id="save with a key in the URL"),
+        pytest.param(
+            ("push", "PLAIN", "STORE", "--name", "prod", "--recipient", "AGE-SECRET-KEY-1SECRETKEY"),
+            id="push with a private key as the recipient",
+        ),
     ],
 )
 def test_no_secret_that_was_mistyped_is_repeated(responder: StoreKeeper, words: tuple[str, ...]) -> None:
@@ -308,8 +321,11 @@ def test_an_orphaned_sidecar_alone_is_asked_about_by_its_name(responder: StoreKe
 def test_a_pushed_file_gets_no_guessed_versions_or_member(responder: StoreKeeper) -> None:
     """The cluster version that stands in it (3.5.0) is not the version of the member's program (3.5.16)."""
     made = responder.document("snapshot", "push", SAMPLE, responder.plan)
-    assert (made["etcd"], made["kubernetes"], made["member"]) == ("", "", "")
-    assert (made["revision"], made["cluster"]) == (51, "prod")
+    assert made["etcd"] == ""
+    assert made["kubernetes"] == ""
+    assert made["member"] == ""
+    assert made["revision"] == 51
+    assert made["cluster"] == "prod"
 
 
 def test_a_push_tries_the_store_before_it_proves_a_file_that_may_be_large(responder: StoreKeeper) -> None:

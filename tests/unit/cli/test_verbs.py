@@ -84,12 +84,17 @@ def test_the_readers_of_a_run_import_nothing_that_drives_or_draws_one(tmp_path: 
 @pytest.mark.parametrize(
     ("module", "unneeded"),
     [
-        ("cli.snapshot.push", {"runbook.checks", "runbook.procedures", "runbook.hosts.connection", "nacl"}),
-        ("cli.snapshot.fetch", {"runbook.checks", "runbook.procedures", "runbook.hosts.connection", "nacl"}),
-        ("cli.triage", {"runbook.engine", "runbook.discovery.fresh_hosts", "nacl"}),
-        ("stores.providers.aws_profile", {"botocore"}),
+        pytest.param(
+            "cli.snapshot.push", {"runbook.checks", "runbook.procedures", "runbook.hosts.connection", "nacl"}, id="push"
+        ),
+        pytest.param(
+            "cli.snapshot.fetch",
+            {"runbook.checks", "runbook.procedures", "runbook.hosts.connection", "nacl"},
+            id="fetch",
+        ),
+        pytest.param("cli.triage", {"runbook.engine", "runbook.discovery.fresh_hosts", "nacl"}, id="triage"),
+        pytest.param("stores.providers.aws_profile", {"botocore"}, id="aws"),
     ],
-    ids=["push", "fetch", "triage", "aws"],
 )
 def test_what_only_some_cases_need_is_imported_lazily(module: str, unneeded: set[str]) -> None:
     argv = [sys.executable, "-c", f"import sys, runbook.{module}; print(*sys.modules)"]
@@ -110,7 +115,14 @@ def test_help_has_each_verb_once() -> None:
     assert named[0] == "triage"
 
 
-@pytest.mark.parametrize(("typed", "meant"), [("restore", "run"), ("plan", "preview"), ("rolback", "rollback")])
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        pytest.param("restore", "run", id="another word for run"),
+        pytest.param("plan", "preview", id="another word for preview"),
+        pytest.param("rolback", "rollback", id="a typing error"),
+    ],
+)
 def test_an_unknown_verb_is_answered_with_the_one_that_was_meant(typed: str, meant: str) -> None:
     done = CliRunner().invoke(cli, [typed])
     assert done.exit_code == 2
