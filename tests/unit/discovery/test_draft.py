@@ -44,16 +44,40 @@ HALF: dict[str, Any] = {"living": ("m1", "m2")}
 DEAD: dict[str, Any] = {"api": False, "etcd": False}
 
 
-def member(name: str) -> str:
-    """As a database holds it."""
+def format_stored_member(name: str) -> str:
+    """Return the member as a database holds it."""
     return json.dumps({"id": IDS[name], "peerURLs": [f"https://{IPS[name]}:2380"], "name": name}, separators=(",", ":"))
 
 
-def having(datum: str, texts: Iterable[str]) -> list[str]:
+def require_texts_with(datum: str, texts: Iterable[str]) -> list[str]:
     """Return the texts that name the datum; there must be one."""
     found = [text for text in texts if datum in text]
     assert found, texts
     return found
+
+
+def report_stray_manifest(*, path: str, text: str) -> list[str]:
+    return [f"stray {path}", f"stray-text {base64.b64encode(text.encode()).decode()}"]
+
+
+def report_tool(name: str, *, path: str) -> str:
+    return f"tool {name} {path}"
+
+
+def report_distribution_file(path: str) -> str:
+    return f"sign {path}"
+
+
+def report_active_service(name: str) -> str:
+    return f"service {name} active"
+
+
+def report_backup(*, path: str, size: int, modified: int) -> str:
+    return f"file {modified} {size} {path}\n"
+
+
+def report_lock(*, run: str, holder: str, now: int, last_sign_of_life: int) -> str:
+    return f"now {now}\nlife {last_sign_of_life}\n\nlock {json.dumps({'run': run, 'holder': holder})}"
 
 
 # The cluster lives.
@@ -77,7 +101,7 @@ def test_a_healthy_cluster_is_written_whole() -> None:
     assert plan.cluster.bump_revision == 1_000_000_000
     assert "the bump comes from the clock" in text
     assert "api.prod:6443" in text
-    golden(*having("3.5.24-0", text.splitlines()))
+    golden(*require_texts_with("3.5.24-0", text.splitlines()))
     assert draft_plan(machines, SNAPSHOT).warnings == []
 
 
@@ -106,7 +130,8 @@ CLIENT = "/etc/kubernetes/pki/etcd/healthcheck-client"
 def test_a_client_s_pair_where_etcd_refuses_its_own(living: bool) -> None:
     machine = {"pki": ONLY_SERVER, "accepts": "healthcheck-client.crt", "etcd": living}
     draft = draft_plan(cluster(**dict.fromkeys(IPS, machine)))
-    assert (draft.paths.etcd_cert, draft.paths.etcd_key) == (f"{CLIENT}.crt", f"{CLIENT}.key")
+    assert draft.paths.etcd_cert == f"{CLIENT}.crt"
+    assert draft.paths.etcd_key == f"{CLIENT}.key"
     assert any("clientAuth" in text for text in draft.warnings)
     golden(*draft.notes("nodes"))
 
@@ -133,12 +158,20 @@ def test_questions_about_the_whole_cluster_go_to_only_one_host() -> None:
     assert max(c.timeout for round_ in hosts.rounds for commands in round_.values() for c in commands) <= 20
 
 
-@pytest.mark.parametrize(("snapshot", "bump"), [(4000, 1_000_000_000), (None, 1_000_000_000)])
+@pytest.mark.parametrize(
+    ("snapshot", "bump"),
+    [
+        pytest.param(4000, 1_000_000_000, id="a known revision"),
+        pytest.param(None, 1_000_000_000, id="an unknown revision"),
+    ],
+)
 def test_the_plan_keeps_the_default_bump_if_it_is_enough(snapshot: int | None, bump: int) -> None:
     assert draft_plan(cluster(), SnapshotCandidate("x", revision=snapshot)).bump == bump
 
 
-@pytest.mark.parametrize("snapshot", [4000, None])
+@pytest.mark.parametrize(
+    "snapshot", [pytest.param(4000, id="a known revision"), pytest.param(None, id="an unknown revision")]
+)
 def test_a_cluster_that_was_restored_before_gets_a_larger_bump(snapshot: int | None) -> None:
     machines = cluster(**{name: {"revision": 1_000_005_000} for name in IPS})
     draft = draft_plan(machines, SnapshotCandidate("x", revision=snapshot))
@@ -147,7 +180,12 @@ def test_a_cluster_that_was_restored_before_gets_a_larger_bump(snapshot: int | N
 
 
 @pytest.mark.parametrize(
-    ("made", "snapshot", "secrets"), [(30, 4000, ["default/known"]), (30, None, []), (4500, 4000, [])]
+    ("made", "snapshot", "secrets"),
+    [
+        pytest.param(30, 4000, ["default/known"], id="older than the snapshot"),
+        pytest.param(30, None, [], id="the snapshot's revision is unknown"),
+        pytest.param(4500, 4000, [], id="newer than the snapshot"),
+    ],
 )
 def test_only_a_secret_that_is_certainly_in_the_snapshot_is_chosen_for_verification(
     made: int, snapshot: int | None, secrets: list[str]
@@ -161,7 +199,7 @@ def test_a_living_member_that_no_host_holds() -> None:
     machines = cluster()[:2]
     draft = draft_plan(machines)
     assert [node.name for node in draft.nodes] == ["m1", "m2"]
-    golden(*having("https://10.0.1.12:2380", draft.warnings))
+    golden(*require_texts_with("https://10.0.1.12:2380", draft.warnings))
     assert draft.missing_addresses == ["10.0.1.12"]
     text, _ = write_and_load(machines)
     assert text.count("# WARNING: DANGER: ") == 1
@@ -169,7 +207,7 @@ def test_a_living_member_that_no_host_holds() -> None:
 
 def test_a_dead_member_that_no_host_holds() -> None:
     machines = cluster(**{n: {"extra": [json_of("m9", "10.0.1.99")]} for n in IPS})
-    (warning,) = having("m9", draft_plan(machines).warnings)
+    (warning,) = require_texts_with("m9", draft_plan(machines).warnings)
     assert "DANGER" not in warning
     golden(warning)
 
@@ -185,16 +223,16 @@ def test_learners_that_never_started() -> None:
     two = replace(PLAN, nodes=PLAN.nodes[:2])
     for m in machines:
         m.plan, m.living, m.extra, m.etcd = two, ("m1", "m2"), [inside], m.name != "m3"
-    golden(*having(": m3", draft_plan(machines).warnings))
+    golden(*require_texts_with(": m3", draft_plan(machines).warnings))
 
 
 def test_a_control_plane_node_that_no_host_is() -> None:
-    def stranger(items: list[Any]) -> None:
+    def add_stranger(items: list[Any]) -> None:
         other = json.loads(json.dumps(items[0]).replace('"m1"', '"m9"').replace("10.0.1.10", "10.0.1.99"))
         items.append(other)
 
-    machines = cluster(m1={"nodes": nodes_json(edit=stranger)})
-    golden(*having("m9", draft_plan(machines).warnings))
+    machines = cluster(m1={"nodes": nodes_json(edit=add_stranger)})
+    golden(*require_texts_with("m9", draft_plan(machines).warnings))
 
 
 def test_an_api_server_that_talks_to_other_members_too() -> None:
@@ -204,10 +242,16 @@ def test_an_api_server_that_talks_to_other_members_too() -> None:
     assert any("--etcd-servers=" in text for text in draft.notes("node m1"))
     other = ("--etcd-servers=https://127.0.0.1:2379", "--etcd-servers=https://127.0.0.1:2379,https://10.0.9.9:2379")
     draft = draft_plan(cluster(m1={"files": with_edited_manifest("m1", "kube-apiserver.yaml", other)}))
-    golden(*having("--etcd-servers=", draft.warnings))
+    golden(*require_texts_with("--etcd-servers=", draft.warnings))
 
 
-@pytest.mark.parametrize("servers", ["https://m1:2379,https://m2:2379,https://M3:2379", "https://10.0.1.12:2379"])
+@pytest.mark.parametrize(
+    "servers",
+    [
+        pytest.param("https://m1:2379,https://m2:2379,https://M3:2379", id="host names in any case"),
+        pytest.param("https://10.0.1.12:2379", id="another member's address"),
+    ],
+)
 def test_an_api_server_may_name_members_by_their_hosts_names(servers: str) -> None:
     change = ("--etcd-servers=https://127.0.0.1:2379", f"--etcd-servers={servers}")
     draft = draft_plan(cluster(m1={"files": with_edited_manifest("m1", "kube-apiserver.yaml", change)}))
@@ -219,8 +263,8 @@ def test_members_in_different_clusters() -> None:
     m1, *rest = PLAN.nodes
     other = replace(PLAN, nodes=(replace(m1, peer_urls=("https://10.0.1.10:2390",)), *rest))
     draft = draft_plan(cluster(m3={"plan": other}))
-    golden(*having("m1, m2", draft.warnings))
-    golden(*having("m1: ", draft.warnings))
+    golden(*require_texts_with("m1, m2", draft.warnings))
+    golden(*require_texts_with("m1: ", draft.warnings))
 
 
 # Paths, owners, tools.
@@ -238,11 +282,9 @@ def test_paths_are_those_of_the_hosts() -> None:
     text, plan = write_and_load(cluster(m3={"files": files, "words": {"manifests": "/etc/kubelet.d"}}))
     m1, _, m3 = plan.nodes
     assert m1.paths.data_dir == "/var/lib/etcd"
-    assert (m3.paths.data_dir, m3.paths.wal_dir, m3.paths.manifests) == (
-        "/data/etcd",
-        "/fast/wal/etcd",
-        "/etc/kubelet.d",
-    )
+    assert m3.paths.data_dir == "/data/etcd"
+    assert m3.paths.wal_dir == "/fast/wal/etcd"
+    assert m3.paths.manifests == "/etc/kubelet.d"
     own = ("paths:", "  manifests: /etc/kubelet.d", "  dataDir: /data/etcd", "  walDir: /fast/wal/etcd\n  workers:")
     assert "\n      ".join(own) in text
 
@@ -251,26 +293,26 @@ def test_a_data_directory_that_is_no_host_path() -> None:
     machines = cluster(
         m2={"files": with_edited_manifest("m2", "etcd.yaml", ("mountPath: /var/lib/etcd", "mountPath: /elsewhere"))}
     )
-    golden(*having("dataDir", draft_plan(machines).warnings))
+    golden(*require_texts_with("dataDir", draft_plan(machines).warnings))
 
 
-def _as(name: str, user: int = 1000) -> dict[str, str | None]:
+def run_etcd_as_user(name: str, user: int = 1000) -> dict[str, str | None]:
     asked = f"  securityContext:\n    runAsUser: {user}\n    runAsGroup: {user}\n    seccompProfile:"
     return with_edited_manifest(name, "etcd.yaml", ("  securityContext:\n    seccompProfile:", asked))
 
 
 def test_hosts_with_different_users_keep_their_owners() -> None:
-    assert draft_plan(cluster(m2={"files": _as("m2")})).owner == "keep"
+    assert draft_plan(cluster(m2={"files": run_etcd_as_user("m2")})).owner == "keep"
 
 
 def test_the_data_goes_to_the_user_of_etcd_although_root_has_the_directory() -> None:
-    draft = draft_plan(cluster(**{n: {"files": _as(n)} for n in IPS}))
+    draft = draft_plan(cluster(**{n: {"files": run_etcd_as_user(n)} for n in IPS}))
     assert draft.owner == "1000:1000"
     assert draft.warnings == []
 
 
 def test_where_no_old_data_is_the_manifest_says_whose_it_is() -> None:
-    machines = cluster(**{n: {"files": _as(n), "stat": "-", "etcd": False} for n in IPS})
+    machines = cluster(**{n: {"files": run_etcd_as_user(n), "stat": "-", "etcd": False} for n in IPS})
     draft = draft_plan(machines)
     assert draft.owner == "1000:1000"
     golden(*draft.warnings)
@@ -280,24 +322,27 @@ def test_hosts_without_tools() -> None:
     assert not draft_plan(cluster(m2={"more": ["no tools"]})).warnings, "etcd's image has them"
     _, plan = write_and_load(cluster(m2={"more": ["no tools"]}))
     assert plan.tools.etcdutl == "etcdutl"
-    golden(*having("3.5.24", draft_plan(cluster(m2={"more": ["no tools", "no container"]})).warnings))
+    golden(*require_texts_with("3.5.24", draft_plan(cluster(m2={"more": ["no tools", "no container"]})).warnings))
 
 
 def test_what_a_restore_would_lack_is_named_with_its_package(tmp_path: Path) -> None:
     seen = seen_of(cluster(m2={"missing": "crictl\nss\n"}))
     (warning,) = make_draft(seen, SnapshotCandidate()).warnings
-    assert all(word in warning for word in ("m2", "cri-tools", "iproute2"))
+    assert "m2" in warning
+    assert "cri-tools" in warning
+    assert "iproute2" in warning
     (tmp_path / "crictl").touch()
     (warning,) = make_draft(seen, SnapshotCandidate(), upload=str(tmp_path)).warnings
-    assert ("crictl" in warning, "iproute2" in warning) == (False, True)
+    assert "crictl" not in warning
+    assert "iproute2" in warning
 
 
 def test_an_api_server_elsewhere_is_asked_there_and_written_into_the_plan() -> None:
-    def moved(name: str) -> dict[str, object]:
+    def move_api_server(name: str) -> dict[str, object]:
         flags = ("--secure-port=6443", f"--secure-port=8443\n    - --bind-address={IPS[name]}")
         return {"files": with_edited_manifest(name, "kube-apiserver.yaml", flags)}
 
-    machines = cluster(m1=moved("m1"), m2=moved("m2"), m3={"up": False})
+    machines = cluster(m1=move_api_server("m1"), m2=move_api_server("m2"), m3={"up": False})
     assert [node.api_server for node in write_and_load(machines)[1].nodes] == [
         ApiServer(ip, 8443) for ip in IPS.values()
     ]
@@ -311,11 +356,13 @@ def test_an_api_server_elsewhere_is_asked_there_and_written_into_the_plan() -> N
 
 
 def test_without_etcdctl_the_one_in_the_image_is_asked() -> None:
-    assert all(s.roster.members and s.statuses for s in seen_of(cluster(**{n: {"more": ["no tools"]} for n in IPS})))
+    seen = seen_of(cluster(**{n: {"more": ["no tools"]} for n in IPS}))
+    assert all(host.roster.members for host in seen)
+    assert all(host.statuses for host in seen)
     machines = cluster(**{n: {"more": ["no tools", "no container"]} for n in IPS})
     draft = draft_plan(machines)
-    golden(*having("(m1, m2, m3: ", draft.warnings))
-    golden(*having(" m1; ", write_and_load(machines)[0].splitlines()))
+    golden(*require_texts_with("(m1, m2, m3: ", draft.warnings))
+    golden(*require_texts_with(" m1; ", write_and_load(machines)[0].splitlines()))
 
 
 def test_the_api_servers_revision_counts_where_etcd_cannot_be_asked() -> None:
@@ -326,14 +373,19 @@ def test_the_api_servers_revision_counts_where_etcd_cannot_be_asked() -> None:
 
 
 def test_tools_outside_path_are_written_with_their_full_path() -> None:
-    more = ["no tools", "tool etcdctl /opt/bin/etcdctl", "tool etcdutl /opt/bin/etcdutl"]
+    more = [
+        "no tools",
+        report_tool("etcdctl", path="/opt/bin/etcdctl"),
+        report_tool("etcdutl", path="/opt/bin/etcdutl"),
+    ]
     _, plan = write_and_load(cluster(**{n: {"more": more} for n in IPS}))
-    assert (plan.tools.etcdctl, plan.tools.etcdutl) == ("/opt/bin/etcdctl", "/opt/bin/etcdutl")
+    assert plan.tools.etcdctl == "/opt/bin/etcdctl"
+    assert plan.tools.etcdutl == "/opt/bin/etcdutl"
 
 
 def test_tools_of_another_version() -> None:
     draft = draft_plan(cluster(m1={"version": "3.6.5"}))
-    golden(*having("3.6.5", draft.warnings))
+    golden(*require_texts_with("3.6.5", draft.warnings))
 
 
 def test_important_flags_of_the_api_server_are_noted_in_a_comment() -> None:
@@ -348,27 +400,30 @@ def test_important_flags_of_the_api_server_are_noted_in_a_comment() -> None:
 
 def test_a_silent_host_is_written_from_what_the_others_say() -> None:
     text, plan = write_and_load(cluster(m1=HALF, m2=HALF, m3={"up": False}))
-    assert [(node.name, node.host, node.peer_urls) for node in plan.nodes][2] == (
-        "m3",
-        "10.0.1.12",
-        ("https://10.0.1.12:2380",),
-    )
-    golden(*having("m3 (10.0.1.12)", text.splitlines()))
-    golden(*having("m1's", text.splitlines()))
+    silent = plan.nodes[2]
+    assert silent.name == "m3"
+    assert silent.host == "10.0.1.12"
+    assert silent.peer_urls == ("https://10.0.1.12:2380",)
+    golden(*require_texts_with("m3 (10.0.1.12)", text.splitlines()))
+    golden(*require_texts_with("m1's", text.splitlines()))
 
 
 def test_an_api_server_that_is_down_leaves_a_note() -> None:
     draft = draft_plan(cluster(**{n: {"api": False} for n in IPS}))
     assert draft.workers == []
-    golden(*having("connection refused", draft.notes("workers")))
+    golden(*require_texts_with("connection refused", draft.notes("workers")))
 
 
 def test_without_a_quorum_the_data_names_the_members() -> None:
-    changes: dict[str, Any] = {"quorum": False, "written": f"{member('m1')}\n{member('m3')}\n", "api": False}
+    changes: dict[str, Any] = {
+        "quorum": False,
+        "written": f"{format_stored_member('m1')}\n{format_stored_member('m3')}\n",
+        "api": False,
+    }
     machines = cluster(m1=changes, m2=changes | {"written": ""}, m3={"up": False})
     draft = draft_plan(machines)
     assert [node.name for node in draft.nodes] == ["m1", "m2", "m3"]
-    golden(*having("m1", draft.notes("node m3")))
+    golden(*require_texts_with("m1", draft.notes("node m3")))
 
 
 # Wholly dead.
@@ -378,10 +433,10 @@ def test_a_dead_cluster_is_written_from_its_manifests() -> None:
     machines = cluster(**{n: DEAD | {"dead": 4700} for n in IPS})
     text, plan = write_and_load(machines, SNAPSHOT)
     assert [node.name for node in plan.nodes] == ["m1", "m2", "m3"]
-    golden(*having(" 4700", text.splitlines()))
+    golden(*require_texts_with(" 4700", text.splitlines()))
     assert plan.verify.secrets == ()
     assert plan.verify.rbac == ("clusterrole/cluster-admin",)
-    golden(*having("3.5.24-0", text.splitlines()))
+    golden(*require_texts_with("3.5.24-0", text.splitlines()))
 
 
 def test_a_written_plan_names_a_bump_only_if_the_default_is_too_small() -> None:
@@ -412,10 +467,11 @@ def test_the_snapshot_names_a_host_of_which_nobody_else_knows() -> None:
     machines = cluster(m1=DEAD, m2=DEAD, m3={"up": False})
     alone = draft_plan(machines)
     assert [node.name for node in alone.nodes] == ["m1", "m2"]
-    golden(*having("--host 10.0.1.12", alone.warnings))
+    golden(*require_texts_with("--host 10.0.1.12", alone.warnings))
     known = SnapshotCandidate("file:///x.db", members=(StoredMember("m3", ("https://10.0.1.12:2380",), ()),))
     draft = draft_plan(machines, known)
-    assert [(node.name, node.client_urls) for node in draft.nodes][2] == ("m3", ("https://10.0.1.12:2379",))
+    assert draft.nodes[2].name == "m3"
+    assert draft.nodes[2].client_urls == ("https://10.0.1.12:2379",)
 
 
 def test_a_member_that_began_anew_does_not_hide_the_others() -> None:
@@ -426,14 +482,14 @@ def test_a_member_that_began_anew_does_not_hide_the_others() -> None:
     )
     draft = draft_plan(cluster(m1=lone, m2=DEAD, m3={"up": False}), known)
     assert [node.name for node in draft.nodes] == ["m1", "m2", "m3"]
-    golden(*having("m3 (10.0.1.12)", draft.warnings))
-    golden(*having("m2: ", draft.warnings))
+    golden(*require_texts_with("m3 (10.0.1.12)", draft.warnings))
+    golden(*require_texts_with("m2: ", draft.warnings))
     given = draft_plan(cluster(m1=lone, m2=DEAD)[:2], known)
     assert [node.name for node in given.nodes] == ["m1", "m2"]
-    golden(*having("https://10.0.1.12:2380", given.warnings))
+    golden(*require_texts_with("https://10.0.1.12:2380", given.warnings))
     alone = draft_plan(cluster(m1=lone, m2={"up": False}, m3={"up": False})[::2], known)
     assert [node.name for node in alone.nodes] == ["m1", "m3"]
-    golden(*having("m3 (10.0.1.12)", alone.warnings))
+    golden(*require_texts_with("m3 (10.0.1.12)", alone.warnings))
 
 
 def test_a_joined_member_names_the_first() -> None:
@@ -443,7 +499,7 @@ def test_a_joined_member_names_the_first() -> None:
     )
     draft = draft_plan(cluster(m1={"up": False}, m2=DEAD | {"files": files}, m3={"up": False})[:2])
     assert [node.name for node in draft.nodes] == ["m2", "m1"]
-    golden(*having("m2", draft.notes("node m1")))
+    golden(*require_texts_with("m2", draft.notes("node m1")))
 
 
 def test_a_name_that_nobody_knows_is_taken_for_no_member() -> None:
@@ -454,7 +510,7 @@ def test_a_name_that_nobody_knows_is_taken_for_no_member() -> None:
     assert [node.name for node in make_draft(seen, SnapshotCandidate(), {"cp9": set()}).nodes] == ["m1", "m2"]
     guessed = make_draft(seen, SnapshotCandidate(), {"cp9": {"192.0.2.9"}})
     assert [node.name for node in guessed.nodes] == ["m1", "m2", "m3"]
-    golden(*having("cp9", guessed.warnings))
+    golden(*require_texts_with("cp9", guessed.warnings))
 
 
 def test_a_worker_that_is_silent_is_taken_for_no_member() -> None:
@@ -462,16 +518,15 @@ def test_a_worker_that_is_silent_is_taken_for_no_member() -> None:
     draft = draft_plan([*cluster(m1=HALF, m2=HALF)[:2], worker])
     assert [node.name for node in draft.nodes] == ["m1", "m2"]
     assert [w.host for w in draft.workers] == ["10.0.1.50"]
-    golden(*having("--host 10.0.1.50", draft.warnings))
+    golden(*require_texts_with("--host 10.0.1.50", draft.warnings))
 
 
 def test_manifests_put_aside_are_read_where_they_lie() -> None:
     files = with_edited_manifest("m1", "etcd.yaml")
-    text = base64.b64encode((files.pop("etcd.yaml") or "").encode()).decode()
-    more = ["stray /root/aside/etcd.yaml", f"stray-text {text}"]
+    more = report_stray_manifest(path="/root/aside/etcd.yaml", text=files.pop("etcd.yaml") or "")
     draft = draft_plan(cluster(m1={"files": files, "more": more, "etcd": False}))
     assert [node.name for node in draft.nodes] == ["m1", "m2", "m3"]
-    golden(*having("/root/aside/etcd.yaml", draft.warnings))
+    golden(*require_texts_with("/root/aside/etcd.yaml", draft.warnings))
     (back,) = draft.put_back_commands
     assert back.startswith("ssh ")
     words = shlex.split(shlex.split(back)[-1])
@@ -492,15 +547,15 @@ def test_manifests_put_aside_are_read_where_they_lie() -> None:
 @pytest.mark.parametrize(
     ("differs", "one"),
     [
-        ({}, True),
-        ({"machine-id": "-"}, True),
-        ({"machine-id": "another"}, True),
-        ({"boot": "another"}, False),
-        ({"hostname": "another"}, False),
-        ({"address": "10.9.9.9"}, False),
-        ({"host-key": "ssh-ed25519 another"}, False),
-        ({"address": "-", "host-key": "-"}, True),
-        ({"address": "-", "host-key": "-", "boot": "-"}, False),
+        pytest.param({}, True, id="nothing differs"),
+        pytest.param({"machine-id": "-"}, True, id="an unknown machine ID"),
+        pytest.param({"machine-id": "another"}, True, id="another machine ID"),
+        pytest.param({"boot": "another"}, False, id="another boot"),
+        pytest.param({"hostname": "another"}, False, id="another host name"),
+        pytest.param({"address": "10.9.9.9"}, False, id="another address"),
+        pytest.param({"host-key": "ssh-ed25519 another"}, False, id="another host key"),
+        pytest.param({"address": "-", "host-key": "-"}, True, id="only the boot identifies it"),
+        pytest.param({"address": "-", "host-key": "-", "boot": "-"}, False, id="nothing identifies it"),
     ],
 )
 def test_two_hosts_are_the_same_machine_only_if_nothing_known_differs(differs: dict[str, str], *, one: bool) -> None:
@@ -521,12 +576,17 @@ def test_a_worker_among_the_hosts() -> None:
     worker = Machine("w1", files={"kube-proxy.yaml.d": None})
     draft = draft_plan([*cluster(), worker])
     assert [w.host for w in draft.workers] == ["10.0.1.50"]
-    golden(*having("--host 10.0.1.50", draft.warnings))
+    golden(*require_texts_with("--host 10.0.1.50", draft.warnings))
 
 
 @pytest.mark.parametrize(
     "says",
-    ["", "%PDF-1.4\x00\x1b[31m", "{}" * 5000, "uid 0\n== manifests\nfile !!!\n"],
+    [
+        pytest.param("", id="nothing"),
+        pytest.param("%PDF-1.4\x00\x1b[31m", id="binary data"),
+        pytest.param("{}" * 5000, id="a very long line"),
+        pytest.param("uid 0\n== manifests\nfile !!!\n", id="a malformed manifest"),
+    ],
 )
 def test_a_host_that_answers_garbage_is_named(says: str) -> None:
     machines = cluster(m3={"says": says})
@@ -554,7 +614,8 @@ def test_a_cluster_name_that_is_invalid_for_a_run_is_replaced_by_the_default() -
 
 
 def test_snapshots_on_hosts_are_named_where_none_was_given() -> None:
-    machines = cluster(m2={"backups": "file 1775743200 12582912 /opt/backup/etcd 1.db\nrubbish\n"})
+    backup = report_backup(path="/opt/backup/etcd 1.db", size=12 * 2**20, modified=1775743200)
+    machines = cluster(m2={"backups": f"{backup}rubbish\n"})
     assert "# seen: host://m2/opt/backup/etcd 1.db, 12 MiB, 2026-04-09 14:00 UTC" in write_and_load(machines)[0]
     assert "seen: host" not in write_and_load(machines, SNAPSHOT)[0]
 
@@ -573,7 +634,12 @@ def test_garbled_answers_give_a_plan_or_a_clean_error(seed: int) -> None:
             codes = [found.code, found.code, 1, 124, 127, None]
             return found if chance.random() < 0.7 else Result(chance.choice(codes), chance.choice(kinds), found.err)
 
-    more: dict[str, Any] = {"kubeadm": "clusterName: x\n", "secrets": {"a/b": 3}, "written": member("m3"), "dead": 9}
+    more: dict[str, Any] = {
+        "kubeadm": "clusterName: x\n",
+        "secrets": {"a/b": 3},
+        "written": format_stored_member("m3"),
+        "dead": 9,
+    }
     alive: list[dict[str, Any]] = [
         {"etcd": chance.random() < 0.6, "api": chance.random() < 0.6, "up": chance.random() < 0.8} for _ in IPS
     ]
@@ -623,19 +689,19 @@ def test_an_api_server_that_names_all_members_has_no_external_etcd() -> None:
         draft_plan([Machine("m1", files=files), *cluster()[1:]])
     golden(caught.value.reference, caught.value.message)
     with pytest.raises(Refused) as caught:
-        draft_plan([Machine("m1", files=files, more=["service etcd active"]), *cluster()[1:]])
+        draft_plan([Machine("m1", files=files, more=[report_active_service("etcd")]), *cluster()[1:]])
     golden(caught.value.reference, caught.value.message)
 
 
 @pytest.mark.parametrize(
     "more",
     [
-        "sign /etc/rancher/k3s",
-        "sign /var/lib/rancher/rke2",
-        "sign /etc/eks",
-        "sign /home/kubernetes/kube-env",
-        "sign /opt/azure/containers",
-        "service etcd active",
+        report_distribution_file("/etc/rancher/k3s"),
+        report_distribution_file("/var/lib/rancher/rke2"),
+        report_distribution_file("/etc/eks"),
+        report_distribution_file("/home/kubernetes/kube-env"),
+        report_distribution_file("/opt/azure/containers"),
+        report_active_service("etcd"),
     ],
 )
 def test_other_distributions_are_refused_by_name(more: str) -> None:
@@ -683,7 +749,14 @@ def test_what_makes_no_plan_is_named_with_its_host(old: str, new: str, named: st
     assert "root@10.0.1.10 vi /etc/kubernetes/manifests/etcd.yaml" in caught.value.next[0]
 
 
-@pytest.mark.parametrize("url", ["https://127.0.0.1:2379", "http://0.0.0.0:2379", "https://[::]:2379"])
+@pytest.mark.parametrize(
+    "url",
+    [
+        pytest.param("https://127.0.0.1:2379", id="loopback"),
+        pytest.param("http://0.0.0.0:2379", id="any IPv4 address"),
+        pytest.param("https://[::]:2379", id="any IPv6 address"),
+    ],
+)
 def test_one_member_alone_may_advertise_the_loopback(url: str) -> None:
     """Nobody else must reach it. If it advertises no address at all, it is asked where it listens."""
     one = replace(PLAN, nodes=PLAN.nodes[:1])
@@ -695,14 +768,18 @@ def test_one_member_alone_may_advertise_the_loopback(url: str) -> None:
 def test_a_host_whose_manifests_another_run_has_parked() -> None:
     files = with_edited_manifest("m1", "etcd.yaml")
     del files["etcd.yaml"]
-    lock = 'now 1775743200\nlife 1775743190\n\nlock {"run": "prod-20260409t140000z-0a1b", "holder": "ann@desk"}'
+    lock = report_lock(
+        run="prod-20260409t140000z-0a1b", holder="ann@desk", now=1775743200, last_sign_of_life=1775743190
+    )
     with pytest.raises(HostLocked, match=r"prod-20260409t140000z-0a1b.* ann@desk") as caught:
         draft_plan(cluster(m1={"files": files, "lock": lock}))
     assert caught.value.next[-1].startswith("runbook adopt --host root@10.0.1.10 --run prod-20260409t140000z-0a1b")
-    golden(*having("ann@desk", draft_plan(cluster(m1={"lock": lock})).warnings))
+    golden(*require_texts_with("ann@desk", draft_plan(cluster(m1={"lock": lock})).warnings))
 
 
 def test_a_kubeadm_host_on_azure_without_its_manifests_is_not_aks() -> None:
     with pytest.raises(Refused) as caught:
-        draft_plan([Machine("w1", files={"other.yaml": "x"}, more=["sign /etc/kubernetes/azure.json"])])
+        draft_plan(
+            [Machine("w1", files={"other.yaml": "x"}, more=[report_distribution_file("/etc/kubernetes/azure.json")])]
+        )
     assert caught.value.reference == "no-etcd-manifest"

@@ -37,6 +37,36 @@ from tests.support.patching import everywhere
 from tests.support.store import PUBLIC, FilledStore
 
 responder = discovery.responder
+NO_SUCH_FILE = "-"
+GZIP_HEAD = "1f8b0800"
+
+
+def report_stat(*, size: int, kind: str = "regular file", mode: str = "600") -> str:
+    """Return what ``stat`` prints for a file that belongs to root."""
+    return f"0 0 {mode} root root {size} {kind}"
+
+
+def report_file_head(*, first: str, magic: str = "00000000", tar: str = "", is_binary: bool | None = None) -> str:
+    """Return what a host prints of a file, in hex: its first bytes, and those where bbolt and tar have their marks."""
+    lines = [f"magic {magic}", f"first {first}"]
+    if tar:
+        lines.append(f"tar {tar}")
+    if is_binary is not None:
+        lines.append(f"binary {int(is_binary)}")
+    return "\n".join(lines)
+
+
+def report_backup(*, path: str) -> str:
+    modified, size = 1775743200, 12 * 2**20
+    return f"file {modified} {size} {path}\n"
+
+
+def report_stray_manifest(*, path: str, text: str) -> list[str]:
+    return [f"stray {path}", f"stray-text {base64.b64encode(text.encode()).decode()}"]
+
+
+def report_kubelet_settings(*, path: str, text: str) -> str:
+    return f"file {path}\ntext {base64.b64encode(text.encode()).decode()}"
 
 
 def test_the_plan_is_printed_and_nothing_else(responder: DiscoveryDriver) -> None:
@@ -46,9 +76,11 @@ def test_the_plan_is_printed_and_nothing_else(responder: DiscoveryDriver) -> Non
     assert [node.name for node in plan.nodes] == ["m1", "m2", "m3"]
     assert plan.snapshot.path == responder.home / "etcd.db"
     assert plan.snapshot.sha256 == hashlib.sha256(DB.read_bytes()).hexdigest()
-    assert {
-        (node.ssh.user, node.ssh.port, node.ssh.identity_file, node.ssh.known_hosts_file) for node in plan.nodes
-    } == {("root", 22, responder.key, responder.known)}
+    for node in plan.nodes:
+        assert node.ssh.user == "root"
+        assert node.ssh.port == 22
+        assert node.ssh.identity_file == responder.key
+        assert node.ssh.known_hosts_file == responder.known
     assert "runbook preview --check plan.yaml" in done.stderr
     assert "warning" not in done.stderr
 
@@ -108,7 +140,8 @@ def test_the_configured_login_and_the_options_are_written_into_the_plan(
         ("ops", 22),
         ("ann@example.org", 2222),
     ]
-    assert {(node.ssh.connect_timeout, node.ssh.transport) for node in plan.nodes} == {(60, "openssh")}
+    assert {node.ssh.connect_timeout for node in plan.nodes} == {60}
+    assert {node.ssh.transport for node in plan.nodes} == {"openssh"}
     assert [t.node.ssh.user for t in responder.asked] == [node.ssh.user for node in plan.nodes]
     assert "--connect-timeout" in responder.init(*ALL, "--connect-timeout", "60", code=2).stderr
 
@@ -124,7 +157,8 @@ def test_the_plan_goes_to_a_file_once(responder: DiscoveryDriver) -> None:
     golden(again.stderr)
     assert next_steps(again.stderr)[0].startswith("runbook init --host root@10.0.1.10 --host")
     assert any("-o plan.yaml --force   # " in step for step in next_steps(again.stderr))
-    assert (responder.asked, responder.out.read_text()) == ([], before)
+    assert responder.asked == []
+    assert responder.out.read_text() == before
     responder.init(*ALL, "-o", "plan.yaml", "--force")
     assert planfile.load(responder.out).snapshot.source != "file://" + str(responder.home / "etcd.db")
     assert sorted(p.name for p in responder.home.iterdir()) == ["etcd.db", "key", "known_hosts", "plan.yaml"]
@@ -148,10 +182,10 @@ def test_a_file_that_comes_meanwhile_is_not_written_over(
 
 
 def test_a_plan_that_cannot_be_written_is_printed(responder: DiscoveryDriver, monkeypatch: pytest.MonkeyPatch) -> None:
-    def full(*_: object, **__: object) -> None:
+    def fail_on_a_full_disk(*_: object, **__: object) -> None:
         raise OSError(28, "No space left on device")
 
-    monkeypatch.setattr(Path, "replace", full)
+    monkeypatch.setattr(Path, "replace", fail_on_a_full_disk)
     done = responder.init(*ALL, "-o", "plan.yaml", code=2)
     assert "No space left on device" in done.stderr
     golden(done.stderr)
@@ -182,7 +216,7 @@ def test_json_has_plan_and_warnings(responder: DiscoveryDriver) -> None:
     assert document["plan"] == yaml.safe_load(document["text"])
     assert document["exit_code"] == 0
     assert document["file"] is None
-    assert any("DANGER" in w and "m3" in w for w in document["warnings"])
+    assert any("m3" in w for w in document["warnings"] if "DANGER" in w)
     assert any("--snapshot" in w for w in document["warnings"])
     golden(*document["warnings"])
 
@@ -192,12 +226,19 @@ def test_a_refusal_is_printed_as_json_with_its_exit_code(responder: DiscoveryDri
     assert json.loads(done.stdout)["exit_code"] == 3
 
 
-@pytest.mark.parametrize("option", [("--snapshot", "etcd.db"), ("--kind", "backup")])
+@pytest.mark.parametrize(
+    "option",
+    [
+        pytest.param(("--snapshot", "etcd.db"), id="a restore plan"),
+        pytest.param(("--kind", "backup"), id="a backup plan"),
+    ],
+)
 def test_a_member_that_is_missing_is_the_next_command(responder: DiscoveryDriver, option: tuple[str, str]) -> None:
     done = responder.init(*ALL[:4], *option, "-o", "plan.yaml")
     first = next_steps(done.stdout)[0].command
     assert first.startswith("runbook init --host root@10.0.1.10 --host root@10.0.1.11 --host root@10.0.1.12")
-    assert (" ".join(option) in first, first.endswith("-o plan.yaml --force")) == (True, True)
+    assert " ".join(option) in first
+    assert first.endswith("-o plan.yaml --force")
     assert ("DANGER" in done.stderr) == ("--snapshot" in option)
 
 
@@ -220,7 +261,7 @@ def test_a_dead_host_may_be_left_out(responder: DiscoveryDriver) -> None:
 
 
 def test_without_a_snapshot_the_placeholder_is_valid_and_told(responder: DiscoveryDriver) -> None:
-    responder.machines[1].backups = "file 1775743200 12582912 /opt/backup/etcd.db\n"
+    responder.machines[1].backups = report_backup(path="/opt/backup/etcd.db")
     done = responder.init(*ALL, "-o", "plan.yaml")
     assert "host://m2/opt/backup/etcd.db" in done.stderr
     assert CliRunner().invoke(cli, ["validate", "plan.yaml"]).exit_code == 0
@@ -231,10 +272,11 @@ def test_without_a_snapshot_the_placeholder_is_valid_and_told(responder: Discove
 @pytest.mark.parametrize("node", ["m2", "10.0.1.11"])
 def test_a_snapshot_on_a_host_by_its_member_or_its_address(responder: DiscoveryDriver, node: str) -> None:
     responder.machines[1].dead = 5000
-    responder.machines[1].lies = {"/opt/backup/etcd.db": "0 0 600 root root 483360 regular file"}
+    responder.machines[1].lies = {"/opt/backup/etcd.db": report_stat(size=483360)}
     done = responder.init(*ALL, "--snapshot", f"host://{node}/opt/backup/etcd.db")
     plan, _ = planfile.read(done.stdout.encode(), Path("plan.yaml"))
-    assert (plan.snapshot.node, str(plan.snapshot.path)) == ("m2", "/opt/backup/etcd.db")
+    assert plan.snapshot.node == "m2"
+    assert str(plan.snapshot.path) == "/opt/backup/etcd.db"
     assert "etcd is at revision 4711, behind the snapshot" in done.stdout
     (unproven,) = [line for line in done.stderr.splitlines() if "/opt/backup/etcd.db" in line]
     golden(unproven)
@@ -246,15 +288,15 @@ def test_a_snapshot_on_a_host_by_its_member_or_its_address(responder: DiscoveryD
 @pytest.mark.parametrize(
     ("stat", "folder"),
     [
-        ("-", "/nosuch"),
-        ("0 0 755 root root 4096 directory", "/nosuch/x.db"),
-        ("0 0 600 root root 0 regular empty file", "/nosuch"),
+        (NO_SUCH_FILE, "/nosuch"),
+        (report_stat(size=4096, kind="directory", mode="755"), "/nosuch/x.db"),
+        (report_stat(size=0, kind="regular empty file"), "/nosuch"),
     ],
 )
 def test_a_snapshot_that_is_not_on_that_host(responder: DiscoveryDriver, stat: str, folder: str) -> None:
     """No plan is written for it: the restore would only say the same, later."""
     responder.machines[0].lies = {"/nosuch/x.db": stat}
-    responder.machines[1].backups = "file 1775743200 12582912 /opt/backup/etcd.db\n"
+    responder.machines[1].backups = report_backup(path="/opt/backup/etcd.db")
     done = responder.init(*ALL, "--snapshot", "host://m1/nosuch/x.db", "-o", "plan.yaml", code=2)
     assert "--snapshot host://m1/nosuch/x.db: " in done.stderr
     golden(done.stderr)
@@ -276,8 +318,8 @@ def test_a_packed_snapshot_on_a_host(
     responder: DiscoveryDriver, name: str, first: str, command: str, then: str
 ) -> None:
     """The backup is good: it is said how it is unpacked, and what to type then."""
-    responder.machines[0].lies = {f"/opt/{name}": "0 0 600 root root 48360 regular file"}
-    responder.machines[0].kind = f"magic 00000000\nfirst {first}\ntar 0000000000\nbinary 1"
+    responder.machines[0].lies = {f"/opt/{name}": report_stat(size=48360)}
+    responder.machines[0].kind = report_file_head(first=first, tar="0000000000", is_binary=True)
     done = responder.init(*ALL, "--snapshot", f"host://m1/opt/{name}", "-o", "plan.yaml", code=3)
     assert f"host://m1/opt/{name}: " in done.stderr
     golden(done.stderr.partition("Type next:")[0])
@@ -291,18 +333,18 @@ def test_a_packed_snapshot_on_a_host(
 @pytest.mark.parametrize(
     ("path", "kind", "url"),
     [
-        ("/opt/etcd.db.gz", "regular file", "host://m1/opt/etcd.db.gz"),
-        ("/opt/etcd.db", "regular file", "host://m1/opt?name=etcd.db"),
-        ("/opt", "directory", "host://m1/opt?latest=verified"),
-        ("/opt/", "directory", "host://m1/opt?latest=verified"),
+        pytest.param("/opt/etcd.db.gz", "regular file", "host://m1/opt/etcd.db.gz", id="a file named as compressed"),
+        pytest.param("/opt/etcd.db", "regular file", "host://m1/opt?name=etcd.db", id="a file named as plain"),
+        pytest.param("/opt", "directory", "host://m1/opt?latest=verified", id="a directory"),
+        pytest.param("/opt/", "directory", "host://m1/opt?latest=verified", id="a directory with a final slash"),
     ],
 )
 def test_a_compressed_backup_of_a_cron_script_on_a_host_is_accepted(
     responder: DiscoveryDriver, path: str, kind: str, url: str
 ) -> None:
     write(responder.home / "m1/opt", dict.fromkeys(["etcd.db", "etcd.db.gz"], gzip.compress(DB.read_bytes())))
-    responder.machines[0].lies = {path: f"0 0 600 root root 4096 {kind}"}
-    responder.machines[0].kind = "magic 00000000\nfirst 1f8b0800"
+    responder.machines[0].lies = {path: report_stat(size=4096, kind=kind)}
+    responder.machines[0].kind = report_file_head(first=GZIP_HEAD)
     responder.machines[0].words["hostname"] = "cp1.example.org"
     done = responder.init(*ALL, "--snapshot", f"host://cp1{path}")
     assert planfile.read(done.stdout.encode(), Path("p"))[0].snapshot.source == url
@@ -311,17 +353,31 @@ def test_a_compressed_backup_of_a_cron_script_on_a_host_is_accepted(
 
 @pytest.mark.parametrize(
     "word",
-    ["none.db", "key", "bad/a.db.gz", "bad", "member://m1", "a?until=5", "host://m9/a.db", "host://m1/a/b.gz", "x://y"],
+    [
+        pytest.param("none.db", id="a missing file"),
+        pytest.param("key", id="a file that is no snapshot"),
+        pytest.param("bad/a.db.gz", id="a truncated file"),
+        pytest.param("bad", id="a directory with a truncated file"),
+        pytest.param("member://m1", id="a member"),
+        pytest.param("a?until=5", id="a point in time"),
+        pytest.param("host://m9/a.db", id="an unknown host"),
+        pytest.param("host://m1/a/b.gz", id="a missing file on a host"),
+        pytest.param("x://y", id="an unknown scheme"),
+    ],
 )
 def test_triage_goes_on_without_a_bad_snapshot(responder: DiscoveryDriver, word: str) -> None:
     write(responder.home, {"bad/a.db.gz": gzip.compress(DB.read_bytes())[:-50]})
     seen, source = ask_hosts(InitRequest(tuple(ALL[1::2]), Ssh(), word, verb="triage"))
-    assert (len(seen), source.url, word in source.damage) == (3, "", True)
+    assert len(seen) == 3
+    assert source.url == ""
+    assert word in source.damage
 
 
 def test_a_file_on_a_host_that_is_no_snapshot(responder: DiscoveryDriver) -> None:
-    responder.machines[0].lies = {"/opt/x.db": "0 0 600 root root 48360 regular file"}
-    responder.machines[0].kind = "magic 61626364\nfirst 6162636465666768\ntar 6161616161\nbinary 0"
+    responder.machines[0].lies = {"/opt/x.db": report_stat(size=48360)}
+    responder.machines[0].kind = report_file_head(
+        first=b"abcdefgh".hex(), magic=b"abcd".hex(), tar=b"aaaaa".hex(), is_binary=False
+    )
     done = responder.init(*ALL, "--snapshot", "host://m1/opt/x.db", code=3)
     golden(done.stderr)
 
@@ -356,7 +412,8 @@ def test_a_snapshot_in_a_store(responder: DiscoveryDriver) -> None:
     golden(*(line.replace(told.name, "<NAME>").replace(PUBLIC, "<KEY>") for line in comments))
     done = responder.init(*ALL, "--snapshot", f"{shelf.url}/{told.name}")
     plan, _ = planfile.read(done.stdout.encode(), Path("p"))
-    assert (plan.snapshot.sha256, plan.snapshot.source) == (told.sha256, f"{shelf.url}/{told.name}")
+    assert plan.snapshot.sha256 == told.sha256
+    assert plan.snapshot.source == f"{shelf.url}/{told.name}"
 
 
 @pytest.mark.parametrize("url", ["file:///no/store?latest=verified", "host://m2/opt/backup?latest=verified"])
@@ -372,7 +429,8 @@ def test_the_snapshot_tells_its_members(responder: DiscoveryDriver) -> None:
 
     members = read_snapshot(RequestedSnapshot(str(responder.home / "etcd.db"))).members
     assert members
-    assert all(w.name and w.peer_urls for w in members)
+    assert all(member.name for member in members)
+    assert all(member.peer_urls for member in members)
 
 
 def test_each_host_may_have_its_own_user_and_port(responder: DiscoveryDriver) -> None:
@@ -424,7 +482,13 @@ def test_a_member_name_that_is_invalid_in_a_plan_is_refused(responder: Discovery
     assert next_steps(done.stderr)[0].startswith(f"runbook init {' '.join(ALL)} {known}   # ")
 
 
-@pytest.mark.parametrize("change", [("host: 10.0.1.11", "host: 10.0.1.99"), ("10.0.1.11:2380", "10.0.1.99:2380")])
+@pytest.mark.parametrize(
+    "change",
+    [
+        pytest.param(("host: 10.0.1.11", "host: 10.0.1.99"), id="another host"),
+        pytest.param(("10.0.1.11:2380", "10.0.1.99:2380"), id="another peer URL"),
+    ],
+)
 def test_a_plan_that_differs_from_the_answers_is_not_written(
     responder: DiscoveryDriver, monkeypatch: pytest.MonkeyPatch, change: tuple[str, str]
 ) -> None:
@@ -436,8 +500,8 @@ def test_a_plan_that_differs_from_the_answers_is_not_written(
 
 
 def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(responder: DiscoveryDriver) -> None:
-    aside = base64.b64encode((responder.machines[0].files.pop("etcd.yaml") or "").encode()).decode()
-    responder.machines[0].more = ["stray /root/aside/etcd.yaml", f"stray-text {aside}"]
+    aside = responder.machines[0].files.pop("etcd.yaml") or ""
+    responder.machines[0].more = report_stray_manifest(path="/root/aside/etcd.yaml", text=aside)
     told = responder.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml").stdout
     first = next_steps(told)[0]
     assert " root@10.0.1.10 " in first
@@ -553,7 +617,7 @@ def test_no_host_answers_and_the_snapshot_is_on_one_of_them(responder: Discovery
 
 
 def test_a_problem_that_no_restore_cures_is_a_warning(responder: DiscoveryDriver) -> None:
-    settings = "file /var/lib/kubelet/config.yaml\ntext a2luZDogWAo="  # kind: X
+    settings = report_kubelet_settings(path="/var/lib/kubelet/config.yaml", text="kind: X\n")
     responder.machines = cluster(m2={"surveyed": {"survey.KUBELET_SETTINGS": settings}})
     responder.init(*ALL, "--snapshot", "etcd.db", "-o", str(responder.out))
     assert "staticPodPath in /var/lib/kubelet/config.yaml on 10.0.1.11" in responder.out.read_text()
@@ -570,13 +634,13 @@ def test_a_wait_for_the_hosts_is_not_silent(responder: DiscoveryDriver, monkeypa
         assert is_telling.wait(10)
         return responder.connect(targets, claim)
 
-    def no_progress() -> str:
+    def describe_no_progress() -> str:
         is_telling.set()
         return ""
 
     is_telling = threading.Event()
     monkeypatch.setattr("runbook.view.progress.waiting.WAITS", replace(WAITS, first_notice=0.0))
-    monkeypatch.setattr("runbook.stores.copying.progress.describe_current", no_progress)
+    monkeypatch.setattr("runbook.stores.copying.progress.describe_current", describe_no_progress)
     monkeypatch.setattr("runbook.discovery.init.connect", connect_after_a_notice)
     done = responder.init(*ALL, "--snapshot", "etcd.db")
     assert re.search(r", \d+ s\n", done.stderr)

@@ -23,7 +23,7 @@ users: [{name: u, user: {token: hunter2}}]
 def options(tmp_path, monkeypatch):
     """Return a function that gives the options for a kubeconfig. ``kubectl`` is that program's script, or None."""
 
-    def of(text, kubectl="echo connection refused >&2; exit 1"):
+    def resolve(text, kubectl="echo connection refused >&2; exit 1"):
         (tmp_path / "config").write_text(text)
         if kubectl:
             (tmp_path / "kubectl").write_text(f"#!/bin/sh\n{kubectl}\n")
@@ -31,10 +31,16 @@ def options(tmp_path, monkeypatch):
         return host_options(resolve_hosts(HostOptions(kubeconfig=tmp_path / "config"), LoginOptions(), print))
 
     monkeypatch.setattr(shutil, "which", partial(shutil.which, path=tmp_path))
-    return of
+    return resolve
 
 
-@pytest.mark.parametrize(("server", "host"), [("https://[fd00::1]:6443", "fd00::1"), ("cp1:6443", "cp1")])
+@pytest.mark.parametrize(
+    ("server", "host"),
+    [
+        pytest.param("https://[fd00::1]:6443", "fd00::1", id="a URL with an IPv6 address"),
+        pytest.param("cp1:6443", "cp1", id="a name without a scheme"),
+    ],
+)
 def test_a_dead_api_server_gives_its_address(options, server, host):
     assert options(CONFIG % server) == ["--host", host]
 
@@ -66,8 +72,14 @@ def test_a_password_in_the_error_of_kubectl_is_masked(options, capsys):
 
 @pytest.mark.parametrize(
     "text",
-    ["", "[hunter2", CONFIG % "", CONFIG % "a:port", CONFIG % "localhost:6443", CONFIG.replace("second", "none", 1)],
-    ids=["empty", "no YAML", "no server", "no port", "loopback", "no context"],
+    [
+        pytest.param("", id="empty"),
+        pytest.param("[hunter2", id="no YAML"),
+        pytest.param(CONFIG % "", id="no server"),
+        pytest.param(CONFIG % "a:port", id="no port"),
+        pytest.param(CONFIG % "localhost:6443", id="loopback"),
+        pytest.param(CONFIG.replace("second", "none", 1), id="no context"),
+    ],
 )
 def test_a_file_that_leads_to_no_host_is_refused_and_not_quoted(options, text):
     with pytest.raises(UsageError) as error:

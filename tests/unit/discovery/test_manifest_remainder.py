@@ -154,7 +154,7 @@ def list_edits(component: str) -> list[Edit | ListEdit]:
 
 
 @st.composite
-def random_edits(draw) -> tuple[str, list[Edit | ListEdit]]:
+def draw_edits(draw) -> tuple[str, list[Edit | ListEdit]]:
     """Draw edits with different names, so that a warning about one edit cannot cover another."""
     component = draw(st.sampled_from(COMPONENTS))
     edits = st.sampled_from(EDITS[component])
@@ -169,7 +169,7 @@ def unedited(tmp_path_factory: pytest.TempPathFactory) -> Bundle:
     return initialised(backup(tmp_path_factory.mktemp("backup")))
 
 
-def with_mirror_pod(bundle: Bundle, pod: dict) -> Bundle:
+def replace_mirror_pod(bundle: Bundle, pod: dict) -> Bundle:
     """Return a bundle in which only this pod's manifest is new."""
     name = pod["metadata"]["name"]
     manifest = json.dumps(mirror_pods.restore_manifest(name, mirror(pod)[1]))
@@ -190,13 +190,13 @@ def sort_volumes(pod: dict) -> dict:
 
 @pytest.mark.slow
 @settings(max_examples=40, phases=[Phase.generate])  # shrinking would take minutes
-@given(random_edits(), st.sets(st.sampled_from(["flags", "env", "host_paths", "probes", "fields"]), max_size=2))
+@given(draw_edits(), st.sets(st.sampled_from(["flags", "env", "host_paths", "probes", "fields"]), max_size=2))
 def test_each_random_edit_is_carried_over_or_named(unedited: Bundle, drawn, emptied_lists: set[str]) -> None:
     component, edits = drawn
     pod = kubeadms(component)
     for edit in edits:
         edit.apply(pod)
-    stored = with_mirror_pod(unedited, pod)
+    stored = replace_mirror_pod(unedited, pod)
     entries = [replace(entry, **dict.fromkeys(emptied_lists, ())) for entry in carry_over.list_available(stored)]
     bundle = carry_over.add_listed(stored, entries)
 
@@ -248,7 +248,7 @@ def test_a_probe_keeps_its_timing_and_asks_where_etcd_listens(unedited: Bundle, 
     main(pod)["command"].append(f"--listen-metrics-urls={urls}")
     main(pod)["livenessProbe"]["httpGet"]["port"] = 2399
     main(pod)["livenessProbe"]["timeoutSeconds"] = 60
-    stored = with_mirror_pod(unedited, pod)
+    stored = replace_mirror_pod(unedited, pod)
     (entry,) = carry_over.list_available(stored)
     bundle = carry_over.add_listed(stored, [entry if is_flag_listed else replace(entry, flags=())])
     probe = main(install_at_old_address(bundle, "etcd"))["livenessProbe"]

@@ -40,7 +40,7 @@ def main(pod: dict) -> dict:
     return pod["spec"]["containers"][0]
 
 
-def mounting(pod: dict, path: str, kind: str = "DirectoryOrCreate", name: str = "added", **fields: object) -> dict:
+def add_mount(pod: dict, path: str, kind: str = "DirectoryOrCreate", name: str = "added", **fields: object) -> dict:
     pod["spec"].setdefault("volumes", []).append({"name": name, "hostPath": {"path": path, "type": kind}})
     main(pod).setdefault("volumeMounts", []).append({"name": name, "mountPath": path, **fields})
     return pod
@@ -96,24 +96,25 @@ def left_out(bundle: Bundle) -> str:
     return "; ".join(carry_over.describe_left_out(bundle))
 
 
-def edited_api_server() -> dict:
+def edit_api_server() -> dict:
     flags = ("--audit-log-path", "/var/log/audit/log", f"--oidc-client-id={SECRET}", "--service-account-issuer=second")
     pod = kubeadms("kube-apiserver", *flags, image="example.org/kube-apiserver:v1.30.9")
     main(pod)["env"] = [{"name": "HTTPS_PROXY", "value": SECRET}]
     main(pod)["command"].remove("--authorization-mode=Node,RBAC")
     main(pod)["livenessProbe"] = {"tcpSocket": {"host": HOST.ip, "port": 6443}}
     pod["spec"]["hostAliases"] = [{"ip": HOST.ip, "hostnames": ["api.internal"]}]
-    return mounting(pod, "/var/log/audit")
+    return add_mount(pod, "/var/log/audit")
 
 
 def test_a_default_cluster_gets_kubeadms_manifests_and_an_empty_list(tmp_path: Path) -> None:
     bundle = initialised(backup(tmp_path))
-    assert (bundle.mirrored, left_out(bundle)) == ((), "")
+    assert bundle.mirrored == ()
+    assert left_out(bundle) == ""
     assert {f"{name}.yaml": file.text for name, file in bundle.pods.items()} == KUBEADMS
 
 
 def test_edits_are_listed_without_their_values_and_carried_over(tmp_path: Path) -> None:
-    stored = backup(tmp_path, edited_api_server())
+    stored = backup(tmp_path, edit_api_server())
     (entry,) = initialised(stored).mirrored
     assert entry.lists == {
         "images": ("example.org/kube-apiserver:v1.30.9",),
@@ -127,13 +128,14 @@ def test_edits_are_listed_without_their_values_and_carried_over(tmp_path: Path) 
     bundle = as_run(stored, (entry,))
     got = installed(bundle)["kube-apiserver"]["spec"]
     del got["containers"][0]["livenessProbe"]["successThreshold"]
-    wanted = json.loads(json.dumps(edited_api_server()).replace(HOST.ip, "10.9.9.9"))["spec"]
+    wanted = json.loads(json.dumps(edit_api_server()).replace(HOST.ip, "10.9.9.9"))["spec"]
     assert sorted(got["containers"][0].pop("command")) == sorted(wanted["containers"][0].pop("command"))
-    assert (got, left_out(bundle)) == (wanted, "")
+    assert got == wanted
+    assert left_out(bundle) == ""
 
 
 def test_only_what_is_listed_is_installed_and_the_rest_is_named(tmp_path: Path) -> None:
-    stored = backup(tmp_path, edited_api_server(), other())
+    stored = backup(tmp_path, edit_api_server(), other())
     entry = next(entry for entry in initialised(stored).mirrored if entry.is_component)
     bundle = as_run(stored, (MirroredPod(entry.manifest, entry.checksum, flags=("--audit-log-path",)),))
     assert yaml.safe_load(bundle.pods["kube-apiserver"].text) == kubeadms(
@@ -145,7 +147,7 @@ def test_only_what_is_listed_is_installed_and_the_rest_is_named(tmp_path: Path) 
 
 
 def test_a_plan_without_a_list_gets_kubeadms_own_manifests(tmp_path: Path) -> None:
-    bundle = as_run(backup(tmp_path, edited_api_server(), other()), None)
+    bundle = as_run(backup(tmp_path, edit_api_server(), other()), None)
     assert {f"{name}.yaml": file.text for name, file in bundle.pods.items()} == KUBEADMS
 
 
@@ -156,19 +158,19 @@ def test_another_value_than_the_plan_was_written_for_is_refused(tmp_path: Path) 
 
 
 def test_another_static_pod_is_not_restored_with_a_host_path_that_is_not_listed(tmp_path: Path) -> None:
-    stored = backup(tmp_path, mounting(other(), "/root"))
+    stored = backup(tmp_path, add_mount(other(), "/root"))
     (entry,) = initialised(stored).mirrored
     with pytest.raises(new_manifests.NotWritten, match="/root"):
         as_run(stored, (replace(entry, host_paths=()),))
 
 
 def test_another_static_pod_gets_the_new_name_and_address_and_nothing_of_the_api_server(tmp_path: Path) -> None:
-    def pod(name: str, address: str) -> dict:
+    def build_pod(name: str, address: str) -> dict:
         variables = [{"name": "node", "value": name}, {"name": "arp", "value": "y"}, {"name": "n", "value": "1e5"}]
         return other(args=[f"-p{SECRET}", f"--bind={address}:80"], env=variables)
 
-    bundle = initialised(backup(tmp_path, pod("m1", HOST.ip)))
-    assert installed(bundle)["kube-vip"] == pod("cp9", "10.9.9.9")
+    bundle = initialised(backup(tmp_path, build_pod("m1", HOST.ip)))
+    assert installed(bundle)["kube-vip"] == build_pod("cp9", "10.9.9.9")
     assert bundle.mirrored[0].flags == ("--bind",)
     assert '"y"' in bundle.pods["kube-vip"].text, "the kubelet would take a plain y for true"
 
@@ -189,7 +191,12 @@ def test_what_belongs_to_the_old_member_is_never_carried_over(tmp_path: Path) ->
 
 @pytest.mark.parametrize(
     "words",
-    [("-force-new-cluster",), ("-initial-cluster-token", "old"), ("$(HIDDEN)",), ("--force-$(PART)-cluster=true",)],
+    [
+        pytest.param(("-force-new-cluster",), id="a single dash"),
+        pytest.param(("-initial-cluster-token", "old"), id="a single dash and a separate value"),
+        pytest.param(("$(HIDDEN)",), id="a variable as the flag"),
+        pytest.param(("--force-$(PART)-cluster=true",), id="a variable inside the flag"),
+    ],
 )
 def test_no_spelling_of_a_bootstrap_flag_passes_as_part_of_another_flag(tmp_path: Path, words: tuple[str, ...]) -> None:
     variables = [{"name": "HIDDEN", "value": "--force-new-cluster"}, {"name": "PART", "value": "new"}]
@@ -198,17 +205,23 @@ def test_no_spelling_of_a_bootstrap_flag_passes_as_part_of_another_flag(tmp_path
     assert bundle.mirrored[0].flags == ("--max-wals", "-debug")
 
 
-@pytest.mark.parametrize("padding", ["=", "=="])
+@pytest.mark.parametrize(
+    "padding", [pytest.param("=", id="one padding character"), pytest.param("==", id="two padding characters")]
+)
 def test_a_base64_value_that_begins_with_a_dash_is_not_listed_as_a_flag(tmp_path: Path, padding: str) -> None:
     bundle = initialised(backup(tmp_path, other(args=["--token", f"-{SECRET}{padding}", "-port=80"])))
     assert bundle.mirrored[0].flags == ("--token", "-port")
 
 
 @pytest.mark.parametrize(
-    "source", [{"image": {"reference": "example.org/unlisted:1"}}, {"nfs": {"server": "192.0.2.1", "path": "/bin"}}]
+    "source",
+    [
+        pytest.param({"image": {"reference": "example.org/unlisted:1"}}, id="an image"),
+        pytest.param({"nfs": {"server": "192.0.2.1", "path": "/bin"}}, id="NFS"),
+    ],
 )
 def test_a_volume_that_the_plan_cannot_list_is_reported_and_left_out(tmp_path: Path, source: dict) -> None:
-    pods = [mounting(pod, "/usr/local/bin") for pod in (kubeadms("etcd", "--max-wals=9"), other())]
+    pods = [add_mount(pod, "/usr/local/bin") for pod in (kubeadms("etcd", "--max-wals=9"), other())]
     for pod in pods:
         pod["spec"]["volumes"][-1] = {"name": "added", **source}
     bundle = initialised(backup(tmp_path, *pods))
@@ -220,19 +233,29 @@ def test_a_volume_that_the_plan_cannot_list_is_reported_and_left_out(tmp_path: P
 @pytest.mark.parametrize(
     "metadata",
     [
-        {"ownerReferences": []},
-        {"ownerReferences": [{"kind": "Node", "name": "m1", "uid": "guessed"}]},
-        {"ownerReferences": [{"kind": "DaemonSet", "name": "m1", "uid": "uid-m1"}]},
-        {"namespace": "default"},
+        pytest.param({"ownerReferences": []}, id="no owner"),
+        pytest.param(
+            {"ownerReferences": [{"kind": "Node", "name": "m1", "uid": "guessed"}]}, id="a Node with another UID"
+        ),
+        pytest.param(
+            {"ownerReferences": [{"kind": "DaemonSet", "name": "m1", "uid": "uid-m1"}]}, id="an owner that is no Node"
+        ),
+        pytest.param({"namespace": "default"}, id="another namespace"),
     ],
 )
 def test_a_pod_that_may_be_forged_is_only_named(tmp_path: Path, metadata: dict) -> None:
-    bundle = initialised(backup(tmp_path, mirror(other(), **metadata), mirror(edited_api_server(), **metadata)))
+    bundle = initialised(backup(tmp_path, mirror(other(), **metadata), mirror(edit_api_server(), **metadata)))
     assert bundle.mirrored == ()
     assert "kube-vip-m1" in left_out(bundle)
 
 
-@pytest.mark.parametrize("command", [["/usr/local/bin/etcd"], ["sh", "-c", "exec etcd --force-new-cluster"]])
+@pytest.mark.parametrize(
+    "command",
+    [
+        pytest.param(["/usr/local/bin/etcd"], id="started directly"),
+        pytest.param(["sh", "-c", "exec etcd --force-new-cluster"], id="started by a shell"),
+    ],
+)
 def test_a_second_etcd_is_only_named(tmp_path: Path, command: list[str]) -> None:
     bundle = initialised(backup(tmp_path, other("rescue", command=command), other("backup", command=["etcdctl"])))
     assert [entry.name for entry in bundle.mirrored] == ["backup"]
@@ -248,7 +271,8 @@ def test_a_snapshot_without_mirror_pods_gives_kubeadms_manifests(tmp_path: Path)
 def test_a_manifest_in_the_backup_wins(tmp_path: Path) -> None:
     own = {"manifests/etcd.yaml": KUBEADMS["etcd.yaml"].encode(), "manifests/vip.yaml": json.dumps(other()).encode()}
     bundle = initialised(backup(tmp_path, kubeadms("etcd", "--debug"), other(args=["--old"]), files=own))
-    assert (bundle.mirrored, left_out(bundle)) == ((), "")
+    assert bundle.mirrored == ()
+    assert left_out(bundle) == ""
     assert [bundle.pods[name].content for name in ("etcd", "vip")] == list(own.values())
 
 
@@ -257,12 +281,14 @@ def test_pods_and_flags_that_only_another_control_plane_had_are_reported(tmp_pat
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "m2", "uid": "uid-m2", "labels": labels}}
     pods = [mirror(other("haproxy"), "m2"), mirror(kubeadms("etcd", "--max-wals=9", "--name=m2"), "m2")]
     text = left_out(initialised(backup(tmp_path, ("minions/m2", node), *pods)))
-    assert ("haproxy" in text, "--max-wals" in text, "--name" in text) == (True, True, False)
+    assert "haproxy" in text
+    assert "--max-wals" in text
+    assert "--name" not in text
 
 
 def test_what_a_webhook_added_is_left_out() -> None:
     manifest = other(env=[{"name": "own", "value": "1"}])
-    _, pod = mirror(mounting(copy.deepcopy(manifest), "/injected"))
+    _, pod = mirror(add_mount(copy.deepcopy(manifest), "/injected"))
     main(pod)["env"].append({"name": "injected", "value": "1"})
     main(pod)["resources"] = {"requests": {"memory": "11Mi"}}
     pod["spec"]["containers"].append({"name": "sidecar", "image": "sidecar"})
@@ -291,9 +317,9 @@ def test_missing_paths_are_told_apart(tmp_path: Path) -> None:
         ("policy", "/srv/policy.yaml", "FileOrCreate"),
         ("log", "/var/log/audit", "Directory"),
     ):
-        mounting(api, path, kind, name)
-    haproxy = mounting(other("haproxy"), "/etc/haproxy/haproxy.cfg", "FileOrCreate")
-    keepalived = mounting(other("keepalived"), "/etc/keepalived", "")
+        add_mount(api, path, kind, name)
+    haproxy = add_mount(other("haproxy"), "/etc/haproxy/haproxy.cfg", "FileOrCreate")
+    keepalived = add_mount(other("keepalived"), "/etc/keepalived", "")
     stored = backup(tmp_path, api, haproxy, keepalived, files={"enc/keys.yaml": json.dumps(keys).encode()})
     plane = control_plane.parse_control_plane(initialised(stored))
     assert {mounted.path: (mounted.kind.name, mounted.is_vital) for mounted in mounted_paths.find_expected(plane)} == {
