@@ -29,30 +29,46 @@ BEGAN = "2030-01-02T00:00:00+00:00"
 SILENT = change_answer(node_listing.HEARTBEATS, fixed_answer(leases_json(w1=5)), on="")
 
 
-def not_ready(since):
+def make_not_ready(since):
     def edit(items):
         items[3]["status"]["conditions"] = [{"type": "Ready", "status": "False", "lastTransitionTime": since}]
 
     return change_answer("/api/v1/nodes?limit=20", fixed_answer(nodes_json(edit=edit)), on="")
 
 
+def report_missing_tool(name):
+    return Result(0, f"{name}\n")
+
+
 @pytest.mark.parametrize(
     ("plan", "before", "after", "severity"),
     [
-        (PLAN, {}, SILENT, "blocks"),
-        (PLAN, {"unfit": ("w1.internal",), "working": ("w1",)}, SILENT, "warns"),
-        (PLAN, {"not_ready": ("w1",)}, SILENT, "warns"),
-        (PLAN, {}, not_ready("2030-01-01T00:00:00Z"), "warns"),
-        (PLAN, {}, not_ready("2030-01-02T00:01:00Z"), "blocks"),
-        (PLAN, {"working": ("w1",)}, not_ready("2030-01-01T00:00:00Z"), "blocks"),
-        (UNLISTED, {}, SILENT, "warns"),
-        (UNLISTED, {"working": ("w1",)}, SILENT, "blocks"),
+        pytest.param(PLAN, {}, SILENT, "blocks", id="planned and silent"),
+        pytest.param(PLAN, {"unfit": ("w1.internal",), "working": ("w1",)}, SILENT, "warns", id="unfit before the run"),
+        pytest.param(PLAN, {"not_ready": ("w1",)}, SILENT, "warns", id="not Ready before the run"),
+        pytest.param(
+            PLAN, {}, make_not_ready("2030-01-01T00:00:00Z"), "warns", id="not Ready since before the run began"
+        ),
+        pytest.param(
+            PLAN, {}, make_not_ready("2030-01-02T00:01:00Z"), "blocks", id="not Ready since after the run began"
+        ),
+        pytest.param(
+            PLAN,
+            {"working": ("w1",)},
+            make_not_ready("2030-01-01T00:00:00Z"),
+            "blocks",
+            id="working despite an old NotReady",
+        ),
+        pytest.param(UNLISTED, {}, SILENT, "warns", id="outside the plan and not known to work"),
+        pytest.param(UNLISTED, {"working": ("w1",)}, SILENT, "blocks", id="outside the plan and working"),
     ],
 )
 def test_only_a_worker_that_worked_must_come_back(plan, before, after, severity):
     inputs = replace(RUN_INPUTS, workers=WorkersBefore(**before, began_at=BEGAN))
     (finding,) = not_ok(findings(after, group="verify", plan=plan, inputs=inputs))
-    assert (finding.check, finding.severity, "w1" in finding.saw) == ("NodesReady", severity, True)
+    assert finding.check == "NodesReady"
+    assert finding.severity == severity
+    assert "w1" in finding.saw
     assert (finding.data == ADVICE_FOR_LATER) == (severity == "warns")
 
 
@@ -73,7 +89,14 @@ def test_a_worker_that_has_lost_its_node_is_named(before, severity):
 
 @pytest.mark.parametrize(
     ("changes", "working"),
-    [([], ["w1"]), ([change_answer(workers.AFTER_A_PAUSE_SCRIPT, fixed_answer(leases_json()), "")], [])],
+    [
+        pytest.param([], ["w1"], id="renews its lease"),
+        pytest.param(
+            [change_answer(workers.AFTER_A_PAUSE_SCRIPT, fixed_answer(leases_json()), "")],
+            [],
+            id="does not renew its lease",
+        ),
+    ],
 )
 def test_a_node_outside_the_plan_works_if_it_renews_its_lease(changes, working):
     (finding,) = [
@@ -84,10 +107,18 @@ def test_a_node_outside_the_plan_works_if_it_renews_its_lease(changes, working):
     assert finding.data[WORKING] == working
 
 
-@pytest.mark.parametrize("answer", [Result(None, err="connection reset"), Result(0, "flock\n")])
+@pytest.mark.parametrize(
+    "answer",
+    [
+        pytest.param(Result(None, err="connection reset"), id="drops the connection"),
+        pytest.param(report_missing_tool("flock"), id="lacks a tool"),
+    ],
+)
 def test_a_worker_that_drops_or_lacks_a_tool_only_warns(answer):
     (finding,) = not_ok(findings(change_answer(etcd_tools.MISSING_TOOLS_SCRIPT, lambda *_: answer, on="w1.internal")))
-    assert (finding.host, finding.severity, finding.data) == ("w1.internal", "warns", UNFIT)
+    assert finding.host == "w1.internal"
+    assert finding.severity == "warns"
+    assert finding.data == UNFIT
 
 
 def test_all_pods_are_listed_once_while_the_nodes_are_awaited():
@@ -98,12 +129,19 @@ def test_all_pods_are_listed_once_while_the_nodes_are_awaited():
     assert {words[-1].rpartition("=")[2] for words in sent if "/pods" in words[-1]} == {"m1", "m2", "m3"}
 
 
+def format_pod_row(*, namespace, name, state):
+    return f"{namespace} {name} 0/1 {state} 3 (2m ago) 5d\n"
+
+
 def test_of_8000_pods_only_a_few_lines_travel(tmp_path):
     states = ["Running", "Completed", "Pending", "CrashLoopBackOff"] * 2000
-    (tmp_path / "table").write_text("".join(f"shop p{n} 0/1 {state} 3 (2m ago) 5d\n" for n, state in enumerate(states)))
+    rows = [format_pod_row(namespace="shop", name=f"p{n}", state=state) for n, state in enumerate(states)]
+    (tmp_path / "table").write_text("".join(rows))
     words = ["sh", "-c", workloads.UNHEALTHY_PODS_SCRIPT, "runbook", "sh", "-c", "cat table"]
     lines = subprocess.check_output(words, cwd=tmp_path, text=True).splitlines()
-    assert (len(lines), lines[0], lines[-1]) == (6, "unwell shop/p2 (Pending)", "counted 4000 8000")
+    assert len(lines) == 6
+    assert lines[0] == "unwell shop/p2 (Pending)"
+    assert lines[-1] == "counted 4000 8000"
 
 
 @pytest.mark.parametrize(

@@ -89,7 +89,9 @@ def list_failures(good):
     }
 
 
-@pytest.mark.parametrize("build", [build_kubectl, build_etcdctl], ids=["kubectl", "etcdctl"])
+@pytest.mark.parametrize(
+    "build", [pytest.param(build_kubectl, id="kubectl"), pytest.param(build_etcdctl, id="etcdctl")]
+)
 def test_each_error_of_a_dead_cluster_is_an_answer(build, good):
     def ask(failure):
         handle, ca, login = failure
@@ -104,7 +106,9 @@ def test_each_error_of_a_dead_cluster_is_an_answer(build, good):
     assert not {name: result.err for name, result in results.items() if has_failed_on_host(result)}
 
 
-@pytest.mark.parametrize("build", [build_kubectl, build_etcdctl], ids=["kubectl", "etcdctl"])
+@pytest.mark.parametrize(
+    "build", [pytest.param(build_kubectl, id="kubectl"), pytest.param(build_etcdctl, id="etcdctl")]
+)
 def test_a_client_without_memory_has_given_no_answer(build, good):
     with servers.serve(None) as port:
         command = build(port, good, good)
@@ -120,7 +124,8 @@ def test_an_error_that_is_not_declared_is_unrecognised(good):
 
 
 @pytest.mark.parametrize(
-    ("wrapper", "has_failed"), [((), False), (WITHOUT_MEMORY, True)], ids=["with memory", "without memory"]
+    ("wrapper", "has_failed"),
+    [pytest.param((), False, id="with memory"), pytest.param(WITHOUT_MEMORY, True, id="without memory")],
 )
 def test_the_search_for_other_members_tells_a_closed_port_from_a_crash(wrapper, has_failed, good):
     with servers.serve(None) as port:

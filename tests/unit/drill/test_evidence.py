@@ -21,7 +21,7 @@ signed = signed_evidence.signed
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="needs ssh-keygen")]
 
 
-def refusal(drills: Drills, signed: Signed, *words: object) -> object:
+def require_refusal(drills: Drills, signed: Signed, *words: object) -> object:
     return drills.json("evidence", "verify", *words, "--allowed-signers", signed.allowed, code=3)["reference"]
 
 
@@ -42,37 +42,37 @@ def test_the_envelope_signs_the_same_bytes(signed: Signed) -> None:
 @pytest.mark.parametrize(
     ("facts", "reference"),
     [
-        ({"cluster": "staging"}, "evidence-other-cluster"),
-        ({"finished": "2020-01-01T00:00:00Z"}, "evidence-stale"),
-        ({"finished": "2999-01-01T00:00:00Z"}, "evidence-stale"),
-        ({"missed_targets": ["rpo"]}, "drill-target-missed"),
-        ({"result": "FAILED"}, "evidence-of-failure"),
-        ({"finished": "yesterday"}, "evidence-invalid"),
+        pytest.param({"cluster": "staging"}, "evidence-other-cluster", id="another cluster"),
+        pytest.param({"finished": "2020-01-01T00:00:00Z"}, "evidence-stale", id="too old"),
+        pytest.param({"finished": "2999-01-01T00:00:00Z"}, "evidence-stale", id="from the future"),
+        pytest.param({"missed_targets": ["rpo"]}, "drill-target-missed", id="a missed target"),
+        pytest.param({"result": "FAILED"}, "evidence-of-failure", id="a failed drill"),
+        pytest.param({"finished": "yesterday"}, "evidence-invalid", id="an invalid time"),
     ],
 )
 def test_genuine_evidence_may_prove_nothing(drills: Drills, signed: Signed, facts: Any, reference: str) -> None:
-    assert refusal(drills, signed, signed.write(), signed.write(**facts), "--cluster", "prod") == reference
+    assert require_refusal(drills, signed, signed.write(), signed.write(**facts), "--cluster", "prod") == reference
 
 
 def test_an_auditor_may_require_a_level(drills: Drills, signed: Signed) -> None:
-    assert refusal(drills, signed, signed.write(), "--level", "api") == "evidence-level-too-low"
+    assert require_refusal(drills, signed, signed.write(), "--level", "api") == "evidence-level-too-low"
 
 
 def test_a_copy_under_a_new_name_is_a_replay(drills: Drills, signed: Signed) -> None:
     file, copy = signed.write(), signed.folder / "prod-29990101t000000z-0000.drill.json"
     for end in ("", ".sig"):
         shutil.copy(f"{file}{end}", f"{copy}{end}")
-    assert refusal(drills, signed, copy) == "evidence-replayed"
+    assert require_refusal(drills, signed, copy) == "evidence-replayed"
 
 
 def test_a_public_key_file_is_enough(drills: Drills, signed: Signed) -> None:
     drills.type("evidence", "verify", signed.write(), "--allowed-signers", signed.folder / "key.pub")
-    assert refusal(drills, signed, signed.write().with_suffix(".md")) == "evidence-invalid"
+    assert require_refusal(drills, signed, signed.write().with_suffix(".md")) == "evidence-invalid"
 
 
 def test_only_the_auditors_keys_count(drills: Drills, signed: Signed) -> None:
     forged = Signed(drills.home / "forger").write()
-    assert refusal(drills, signed, forged) == "evidence-not-signed"
+    assert require_refusal(drills, signed, forged) == "evidence-not-signed"
     drills.type("evidence", "verify", forged, code=2)
 
 

@@ -41,7 +41,8 @@ def test_an_encrypted_snapshot_is_restored_and_the_evidence_is_next_to_it(drills
     newest = drills.put(recipients=(PUBLIC,))
     (drills.home / "key").write_text(str(IDENTITY))
     result = drills.run(snapshot={"identityFile": "key"}, targets={"rpo": "2h", "rto": "10m"})["drill"]
-    assert (result["result"], result["passedTests"]) == ("PASSED", ["intact", "hash", "counts", "rto", "rpo"])
+    assert result["result"] == "PASSED"
+    assert result["passedTests"] == ["intact", "hash", "counts", "rto", "rpo"]
     assert 3600 <= result["rpo_seconds"] < 3900
     statement = json.loads(newest.with_name(result["file"]).read_text())
     assert statement["subject"] == [{"name": newest.name, "digest": {"sha256": hashlib.sha256(DATA).hexdigest()}}]
@@ -49,13 +50,13 @@ def test_an_encrypted_snapshot_is_restored_and_the_evidence_is_next_to_it(drills
     drills.type("evidence", "verify", newest.with_name(result["file"]), "--allowed-signers", signers)
 
 
-def flipped(data: bytes) -> bytes:
+def flip_a_bit(data: bytes) -> bytes:
     return data[:-100] + bytes([data[-100] ^ 1]) + data[-99:]
 
 
 BAD: dict[str, Callable[[Drills], object]] = {
-    "snapshot-invalid": lambda d: d.put(flipped(DATA)),
-    "snapshot-altered": lambda d: (file := d.put()).write_bytes(flipped(file.read_bytes())),
+    "snapshot-invalid": lambda d: d.put(flip_a_bit(DATA)),
+    "snapshot-altered": lambda d: (file := d.put()).write_bytes(flip_a_bit(file.read_bytes())),
     "snapshot-truncated": lambda d: os.truncate(d.put(), 500),
     "snapshot-locked": lambda d: d.put(recipients=(PUBLIC,)),
     "snapshot-from-future": lambda d: d.put(hours=-3),
@@ -70,7 +71,9 @@ def test_a_bad_backup_fails_although_an_older_one_is_good(drills: Drills, refere
     assert drills.run(code=3)["reference"] == reference
     (file,) = drills.shelf.path.glob("*.drill.json")
     result = json.loads(file.read_text())["predicate"]
-    assert (result["result"], result["failedTests"], result["rto_seconds"]) == ("FAILED", [reference], None)
+    assert result["result"] == "FAILED"
+    assert result["failedTests"] == [reference]
+    assert result["rto_seconds"] is None
 
 
 @pytest.mark.parametrize("choose", ["latest-verified", "random"])
@@ -91,7 +94,13 @@ def test_old_data_under_a_new_date_and_a_newer_upload_are_warnings(drills: Drill
     assert drills.run(f"{drills.shelf.path}?latest=verified", code=3)["drill"]["failedTests"] == ["newer"]
 
 
-@pytest.mark.parametrize(("alarm", "code", "verdict"), [("NOSPACE", 0, "warnedTests"), ("CORRUPT", 3, "failedTests")])
+@pytest.mark.parametrize(
+    ("alarm", "code", "verdict"),
+    [
+        pytest.param("NOSPACE", 0, "warnedTests", id="a full database warns"),
+        pytest.param("CORRUPT", 3, "failedTests", id="corruption fails"),
+    ],
+)
 def test_an_alarm_in_the_snapshot_is_reported_by_the_drill(drills: Drills, alarm: str, code: int, verdict: str) -> None:
     with source() as etcd, contextlib.closing(Client(etcd.url, etcd.tls, 60)) as client:
         client.request("POST", "/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": 1, "alarm": alarm})
@@ -120,11 +129,13 @@ def test_a_drill_is_refused_without_a_snapshot_of_its_own_cluster(drills: Drills
 def test_a_missed_target_and_a_later_failure_in_the_metrics(drills: Drills) -> None:
     drills.put(hours=30)
     ended = drills.run(code=7, targets={"rpo": "24h"}, metrics=".")
-    assert (ended["reference"], ended["drill"]["missed_targets"]) == ("drill-target-missed", ["rpo"])
+    assert ended["reference"] == "drill-target-missed"
+    assert ended["drill"]["missed_targets"] == ["rpo"]
     before = METRICS.read(METRICS.file(drills.home, "prod"))
     drills.run(code=3, snapshot={"choose": "random", "within": "24h"}, metrics=".")
     after = METRICS.read(METRICS.file(drills.home, "prod"))
-    assert (before["last_run_success"], after["last_run_success"]) == (1, 0)
+    assert before["last_run_success"] == 1
+    assert after["last_run_success"] == 0
     assert after["last_success_timestamp_seconds"] == before["last_success_timestamp_seconds"]
 
 
@@ -190,7 +201,8 @@ def test_a_loopback_that_is_down_is_no_fault_of_the_snapshot(drills: Drills) -> 
     drills.put()
     argv = ["unshare", "--net", sys.executable, "-m", "runbook", "drill", drills.plan(), "--output", "json"]
     done = subprocess.run(argv, capture_output=True, text=True, timeout=120, check=False)
-    assert (done.returncode, json.loads(done.stdout.splitlines()[-1])["reference"]) == (8, "drill-machine-failed")
+    assert done.returncode == 8
+    assert json.loads(done.stdout.splitlines()[-1])["reference"] == "drill-machine-failed"
 
 
 def test_a_port_that_is_in_use_fails_the_drill_with_its_own_reference(
@@ -202,7 +214,13 @@ def test_a_port_that_is_in_use_fails_the_drill_with_its_own_reference(
         assert drills.run(code=8)["reference"] == "drill-port-taken"
 
 
-@pytest.mark.parametrize(("key", "reference"), [("store", "store-failed"), ("evidence", "evidence-not-stored")])
+@pytest.mark.parametrize(
+    ("key", "reference"),
+    [
+        pytest.param("store", "store-failed", id="the snapshots' store is missing"),
+        pytest.param("evidence", "evidence-not-stored", id="the evidence's store is missing"),
+    ],
+)
 def test_without_a_store_the_evidence_stays_on_this_machine(drills: Drills, key: str, reference: str) -> None:
     drills.put()
     spec: dict[str, Any] = {key: {"url": "file:///nowhere/at/all"}}
@@ -217,7 +235,8 @@ def test_evidence_that_a_disk_will_hide_gets_a_warning(drills: Drills, monkeypat
     (disk := drills.home / "disk").mkdir()
     unmounted_here(monkeypatch, drills.home, disk)
     done = CliRunner().invoke(cli, ["drill", str(drills.plan(evidence={"url": disk.as_uri()}))])
-    assert (done.exit_code, len(list(disk.glob("*.drill.json")))) == (3, 1)
+    assert done.exit_code == 3
+    assert len(list(disk.glob("*.drill.json"))) == 1
     assert f"{disk} is in /etc/fstab, but is not mounted" in done.stderr
     assert "and repeat the drill" in done.stderr
 
@@ -235,7 +254,8 @@ def test_a_killed_program_is_not_waited_for_forever(monkeypatch: pytest.MonkeyPa
         process = box.start("sleep", ["sleep", "200"])
         process._waitpid_lock.acquire()
     process._waitpid_lock.release()
-    assert (process.wait(), box.directory.exists()) == (-signal.SIGKILL, False)
+    assert process.wait() == -signal.SIGKILL
+    assert not box.directory.exists()
 
 
 def test_a_drill_takes_nothing_that_names_a_host(drills: Drills) -> None:
@@ -262,7 +282,9 @@ def test_etcd_uses_only_loopback_and_wants_a_certificate(drills: Drills) -> None
                 Client(etcd.url, tls).request("GET", "/version")
 
 
-@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
+@pytest.mark.parametrize(
+    "number", [pytest.param(signal.SIGKILL, id="SIGKILL"), pytest.param(signal.SIGTERM, id="SIGTERM")]
+)
 def test_a_killed_drill_leaves_nothing(drills: Drills, number: int) -> None:
     drills.put()
     plan = drills.plan(tools=tools(drills, etcdutl='"$real" "$@"; touch restored; sleep 200'))
@@ -279,7 +301,8 @@ def test_the_next_drill_removes_only_what_a_dead_one_left(drills: Drills) -> Non
         dead = drills.scratch / f"{PREFIX}{'0' * 12}"
         (dead / "data").mkdir(parents=True)
         with sandbox():
-            assert (dead.exists(), living.directory.exists()) == (False, True)
+            assert not dead.exists()
+            assert living.directory.exists()
 
 
 def test_init_writes_a_plan_that_passes(drills: Drills) -> None:
@@ -293,10 +316,9 @@ def test_a_zip_of_k3s_is_restored(drills: Drills) -> None:
     file.write_bytes(k3s.ZIP.read_bytes())
     result = drills.run(file.as_uri())["drill"]
     assert result["passedTests"] == ["intact", "hash", "counts"]
-    assert [result["snapshot"][name] for name in ("sha256", "stored_sha256", "bytes")] == [
-        *(hashlib.sha256(data).hexdigest() for data in (k3s.PLAIN, k3s.ZIP.read_bytes())),
-        len(k3s.PLAIN),
-    ]
+    assert result["snapshot"]["sha256"] == hashlib.sha256(k3s.PLAIN).hexdigest()
+    assert result["snapshot"]["stored_sha256"] == hashlib.sha256(k3s.ZIP.read_bytes()).hexdigest()
+    assert result["snapshot"]["bytes"] == len(k3s.PLAIN)
     file.write_bytes(k3s.BAD["larger than declared"][1]())
     assert drills.run(file, code=3)["reference"] == "zip-too-large"
 
