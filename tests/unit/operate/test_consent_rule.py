@@ -26,13 +26,15 @@ NODE, SECRET = b"/registry/minions/m1", b"/registry/secrets/shop/key"
 @pytest.mark.parametrize(
     ("change", "at_once", "after_a_wait", "in_a_script"),
     [
-        ({"revision": 90}, GO_ON, GO_ON, GO_ON),
-        ({"revision": 90, "checksums": ("b",)}, GO_ON, ASK, GO_ON),
-        ({"newer_copies": ("etcd.db",)}, GO_ON, ASK, GO_ON),
-        ({"rollback": RollbackProspect.NO_DATA}, ASK, ASK, GO_ON),
-        ({"service": ServiceLevel.API}, ASK, ASK, HALT),
-        ({"old_data": {"m1": OldData(DataState.READABLE, "2.2")}}, ASK, ASK, HALT),
-        (vars(Stakes()), GO_ON, GO_ON, GO_ON),
+        pytest.param({"revision": 90}, GO_ON, GO_ON, GO_ON, id="only the revision rises"),
+        pytest.param({"revision": 90, "checksums": ("b",)}, GO_ON, ASK, GO_ON, id="the objects change"),
+        pytest.param({"newer_copies": ("etcd.db",)}, GO_ON, ASK, GO_ON, id="a newer copy appears"),
+        pytest.param({"rollback": RollbackProspect.NO_DATA}, ASK, ASK, GO_ON, id="a rollback becomes impossible"),
+        pytest.param({"service": ServiceLevel.API}, ASK, ASK, HALT, id="the API serves again"),
+        pytest.param(
+            {"old_data": {"m1": OldData(DataState.READABLE, "2.2")}}, ASK, ASK, HALT, id="the old data is exchanged"
+        ),
+        pytest.param(vars(Stakes()), GO_ON, GO_ON, GO_ON, id="nothing is known"),
     ],
 )
 def test_whether_a_change_needs_new_consent_depends_on_the_responder_and_the_wait(
@@ -52,7 +54,13 @@ def test_an_etcd_of_which_no_revision_was_accepted_needs_an_answer():
 
 
 @pytest.mark.parametrize(
-    ("checksums", "revision", "action"), [((), 90, ASK), ((), 70, GO_ON), ((), None, GO_ON), (("a",), 90, GO_ON)]
+    ("checksums", "revision", "action"),
+    [
+        pytest.param((), 90, ASK, id="the revision rises"),
+        pytest.param((), 70, GO_ON, id="the revision stays"),
+        pytest.param((), None, GO_ON, id="the revision is unknown"),
+        pytest.param(("a",), 90, GO_ON, id="the accepted listing was whole"),
+    ],
 )
 def test_etcds_own_revision_decides_if_no_listing_was_whole(checksums, revision, action):
     accepted = replace(ACCEPTED, checksums=checksums)
@@ -63,24 +71,23 @@ def test_etcds_own_revision_decides_if_no_listing_was_whole(checksums, revision,
 @pytest.mark.parametrize(
     ("keys", "is_written"),
     [
-        ({NODE: Stamp(80, 5), SECRET: Stamp(7, 7)}, False),
-        ({NODE: Stamp(80, 80), SECRET: Stamp(7, 7)}, True),
-        ({NODE: Stamp(6, 5), SECRET: Stamp(80, 7)}, True),
-        ({NODE: Stamp(6, 5)}, True),
+        pytest.param({NODE: Stamp(80, 5), SECRET: Stamp(7, 7)}, False, id="a Node changes"),
+        pytest.param({NODE: Stamp(80, 80), SECRET: Stamp(7, 7)}, True, id="a Node joins anew"),
+        pytest.param({NODE: Stamp(6, 5), SECRET: Stamp(80, 7)}, True, id="a change"),
+        pytest.param({NODE: Stamp(6, 5)}, True, id="a deletion"),
     ],
-    ids=["a Node changes", "a Node joins anew", "a change", "a deletion"],
 )
 def test_any_write_except_an_update_of_a_node_counts_as_newer_data(keys, is_written):
     accepted = revisions_at_stake([RunningKeys(70, is_complete=True, keys={NODE: Stamp(6, 5), SECRET: Stamp(7, 7)})])
-    assert (
-        bool(revisions_at_stake([RunningKeys(90, is_complete=True, keys=keys)]).find_newer_data(accepted)) == is_written
-    )
+    current = revisions_at_stake([RunningKeys(90, is_complete=True, keys=keys)])
+    assert bool(current.find_newer_data(accepted)) == is_written
 
 
 def test_the_final_count_knows_the_objects_from_after_a_revision():
     restored = LiveKeys(10, {NODE: Stamp(6, 5)}, set())
     loss = compare_keys("m1", LiveKeys(90, {NODE: Stamp(85, 5), SECRET: Stamp(80, 80)}, set()), restored)
-    assert (loss.written_after(79), loss.written_after(80)) == ([SECRET], [])
+    assert loss.written_after(79) == [SECRET]
+    assert loss.written_after(80) == []
 
 
 def test_a_key_outside_the_prefix_of_kubernetes_needs_no_consent():

@@ -13,47 +13,90 @@ from runbook.model.generation import FIRST_GENERATION, Generation
 from runbook.model.stakes import ServiceLevel
 from runbook.model.step import Command, Result
 from runbook.operate.consent import discarded_writes
-from runbook.operate.consent.discarded_writes import DiscardedWrites, count_discarded
+from runbook.operate.consent.discarded_writes import DiscardedWrites, assess_rollback, count_discarded
+from runbook.procedures.etcd import scripts
 from runbook.runs.run_history import RunHistory
 from tests.support.fake.sessions import PROCEDURE, RUN_INPUTS, plan
 
 FIGURES = '{"hash": 1, "revision": 50, "totalKey": 1, "totalSize": 1}'
 OLD_KEYS = {b"/registry/secrets/a/c": Stamp(3, 3), b"/registry/pods/a/d": Stamp(4, 4)}
-UNCHANGED = "secrets 3 3 a/c\npods 4 4 a/d\n"
 NONE = Changes([], [], [], [])
+
+
+def format_key(kind: str, name: str, *, created: int, changed: int) -> str:
+    return f"{kind} {created} {changed} {name}"
+
+
+def format_listing(*keys: str, revision: int, has_leader: bool = True, has_timed_out: bool = False) -> str:
+    """Return what a member prints when it is asked for its keys."""
+    start = ["plain"] if has_leader else ["plain", "leaderless"]
+    end = [f"page {revision} 1 more", "late"] if has_timed_out else [f"page {revision} 1 end"]
+    return "\n".join([*start, *keys, *end])
+
+
+def format_failed_listing(*, why: str) -> str:
+    return f"plain\nfailed {why}"
+
+
+UNCHANGED = (format_key("secrets", "a/c", created=3, changed=3), format_key("pods", "a/d", created=4, changed=4))
 CASES = {
-    UNCHANGED + "page {began} 1 end": DiscardedWrites(0, NONE, ServiceLevel.ETCD),
-    UNCHANGED + "page {now} 1 end": DiscardedWrites(9, NONE, ServiceLevel.ETCD),
-    "pods {now} {now} a/b\nsecrets 3 {now} a/c\npage {now} 1 end": DiscardedWrites(
-        9,
-        Changes([b"/registry/pods/a/b"], [b"/registry/secrets/a/c"], [b"/registry/pods/a/d"], []),
-        ServiceLevel.ETCD,
+    "nothing was written": (
+        lambda began: format_listing(*UNCHANGED, revision=began),
+        DiscardedWrites(0, NONE, ServiceLevel.ETCD),
     ),
-    "page {now} 1 more\nlate": DiscardedWrites(9, None, ServiceLevel.ETCD),
-    "failed no answer": DiscardedWrites(service=ServiceLevel.DOWN),
+    "the writes changed no object": (
+        lambda began: format_listing(*UNCHANGED, revision=began + 9),
+        DiscardedWrites(9, NONE, ServiceLevel.ETCD),
+    ),
+    "objects were created, changed and deleted": (
+        lambda began: format_listing(
+            format_key("pods", "a/b", created=began + 9, changed=began + 9),
+            format_key("secrets", "a/c", created=3, changed=began + 9),
+            revision=began + 9,
+        ),
+        DiscardedWrites(
+            9,
+            Changes([b"/registry/pods/a/b"], [b"/registry/secrets/a/c"], [b"/registry/pods/a/d"], []),
+            ServiceLevel.ETCD,
+        ),
+    ),
+    "the listing times out": (
+        lambda began: format_listing(revision=began + 9, has_timed_out=True),
+        DiscardedWrites(9, None, ServiceLevel.ETCD),
+    ),
+    "etcd does not answer": (
+        lambda _: format_failed_listing(why="no answer"),
+        DiscardedWrites(service=ServiceLevel.DOWN),
+    ),
 }
+"""The listing, given the revision at which the current data began, and what is counted from that listing."""
 
 
-@pytest.mark.parametrize("listing", CASES)
+@pytest.mark.parametrize("case", CASES)
 @pytest.mark.parametrize(
-    ("back", "began"), [(FIRST_GENERATION, 1_000_000_050), (Generation(1, revision=70, bump=500), 570)]
+    ("back", "began"),
+    [
+        pytest.param(FIRST_GENERATION, 1_000_000_050, id="after the restore"),
+        pytest.param(Generation(1, revision=70, bump=500), 570, id="after a rollback"),
+    ],
 )
-def test_the_writes_that_a_rollback_would_discard_are_counted(listing, back, began, monkeypatch):
+def test_the_writes_that_a_rollback_would_discard_are_counted(case, back, began, monkeypatch):
+    list_keys, expected = CASES[case]
     monkeypatch.setattr(discarded_writes, "read_set_aside_keys", lambda *_: OLD_KEYS)
 
     def ask(asks: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:
-        keys = f"plain\n{listing.format(began=began, now=began + 9)}"
+        keys = list_keys(began)
         return {
             host: [Result(0, FIGURES if command.argv[0] == "cat" else keys) for command in asks[host]] for host in asks
         }
 
     history = RunHistory(PROCEDURE.effects, generation=back)
-    assert count_discarded(plan(), RUN_INPUTS, history, SimpleNamespace(ask=ask)) == CASES[listing]
+    assert count_discarded(plan(), RUN_INPUTS, history, SimpleNamespace(ask=ask)) == expected
 
 
 def test_old_data_that_cannot_be_read_leaves_the_objects_unknown() -> None:
     def ask(asks):
-        return {host: [Result(0, "plain\npage 579 1 end")] * len(asks[host]) for host in asks}
+        return {host: [Result(0, format_listing(revision=579))] * len(asks[host]) for host in asks}
 
     history = RunHistory(PROCEDURE.effects, generation=Generation(1, revision=70, bump=500))
     writes = count_discarded(plan(), RUN_INPUTS, history, SimpleNamespace(ask=ask))
@@ -61,7 +104,7 @@ def test_old_data_that_cannot_be_read_leaves_the_objects_unknown() -> None:
 
 
 def test_each_case_has_its_own_words() -> None:
-    assert len({writes.describe() for writes in CASES.values()}) == len(CASES)
+    assert len({writes.describe() for _, writes in CASES.values()}) == len(CASES)
 
 
 def test_silent_hosts_do_not_show_that_etcd_is_down() -> None:
@@ -72,7 +115,7 @@ def test_silent_hosts_do_not_show_that_etcd_is_down() -> None:
 def test_a_member_without_a_leader_does_not_show_that_the_silent_ones_took_no_write() -> None:
     def ask(asks):
         answers = {host: [Result(None)] * len(asks[host]) for host in asks}
-        keys = "plain\nleaderless\npage 570 1 end"
+        keys = format_listing(revision=570, has_leader=False)
         return answers | {"m1": [Result(0, FIGURES if c.argv[0] == "cat" else keys) for c in asks.get("m1", ())]}
 
     history = RunHistory(PROCEDURE.effects, generation=Generation(1, revision=70, bump=500))
@@ -87,3 +130,21 @@ def test_a_member_without_a_leader_does_not_show_that_the_silent_ones_took_no_wr
 def test_the_question_says_that_the_state_of_the_returning_jobs_is_unknown(unfinished_jobs, is_said):
     changes = Changes(changed=[b"/registry/secrets/a/c", *unfinished_jobs], unfinished_jobs=unfinished_jobs)
     assert ("It is unknown which Jobs" in DiscardedWrites(9, changes).describe()) == is_said
+
+
+@pytest.mark.parametrize(
+    ("objection", "counts"),
+    [
+        pytest.param("", True, id="the data is from this run"),
+        pytest.param("the data has been replaced", False, id="a later restore has replaced the data"),
+    ],
+)
+def test_the_bump_of_a_later_restore_is_not_counted_as_writes(objection, counts):
+    def answer(command):
+        is_about_the_data = scripts.DATA_REPLACED in command.unmasked_argv()
+        return Result(0, objection if is_about_the_data else format_listing(revision=570 + 4321))
+
+    hosts = SimpleNamespace(ask=lambda asks: {host: list(map(answer, commands)) for host, commands in asks.items()})
+    history = RunHistory(PROCEDURE.effects, generation=Generation(1, revision=70, bump=500))
+    question = assess_rollback(plan(), RUN_INPUTS, history, hosts).question()
+    assert ("4321" in question) is counts

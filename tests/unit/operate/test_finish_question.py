@@ -11,7 +11,13 @@ from tests.support.healthy_cluster import PLAN
 from tests.support.journal_lines import HEADER, line
 
 
-@pytest.mark.parametrize("repair", [(), (Restart("m1", keep_history="m1"),)])
+@pytest.mark.parametrize(
+    "repair",
+    [
+        pytest.param((), id="a restore"),
+        pytest.param((Restart("m1", keep_history="m1"),), id="a repair that keeps the history"),
+    ],
+)
 def test_the_finish_prompt_says_to_undo_deletions_first(repair):
     history = replay([line("run", 0, **HEADER)])
     plan = SimpleNamespace(nodes=PLAN.nodes, repair=repair, fresh_hosts=None, as_restore=PLAN)

@@ -48,7 +48,7 @@ CHECK = b"""  verify:
 """
 
 
-def later(lines: list[dict[str, Any]], epoch: int) -> list[dict[str, Any]]:
+def add_epoch(lines: list[dict[str, Any]], epoch: int) -> list[dict[str, Any]]:
     return [{"epoch": epoch, **line} for line in lines]
 
 
@@ -57,163 +57,170 @@ def append(place: AdoptionScene, lines: list[dict[str, Any]], key: SigningKey = 
     path.write_bytes(append_chained(key, *lines, after=path.read_bytes()))
 
 
-def stripped(raw: bytes) -> bytes:
+def remove_signatures(raw: bytes) -> bytes:
     return b"".join(line.partition(b',"sum":')[0] + b"}\n" for line in raw.splitlines())
 
 
-def unsigned_lines_saying_complete(place: AdoptionScene) -> None:
-    append(place, later(COMPLETE, 1))
+def append_unsigned_lines_saying_complete(place: AdoptionScene) -> None:
+    append(place, add_epoch(COMPLETE, 1))
     path = place.dir("m3") / JOURNAL_FILE
     own = len((place.dir("m1") / JOURNAL_FILE).read_bytes())
-    path.write_bytes(path.read_bytes()[:own] + stripped(path.read_bytes()[own:]))
+    path.write_bytes(path.read_bytes()[:own] + remove_signatures(path.read_bytes()[own:]))
 
 
-def lines_signed_with_another_key(place: AdoptionScene) -> None:
-    append(place, later(COMPLETE, 1))
+def append_lines_signed_with_another_key(place: AdoptionScene) -> None:
+    append(place, add_epoch(COMPLETE, 1))
 
 
-def an_adoption_that_never_was(place: AdoptionScene) -> None:
-    append(place, [ADOPTED, *later(COMPLETE, 10**12)])
+def invent_an_adoption(place: AdoptionScene) -> None:
+    append(place, [ADOPTED, *add_epoch(COMPLETE, 10**12)])
     endorse(place, 10**12)
 
 
-def a_finishing_line(place: AdoptionScene) -> None:
-    append(place, [ADOPTED, *later([*COMPLETE, {"event": "finishing"}, {"event": "closed"}], 10**12)])
+def append_a_finishing_line(place: AdoptionScene) -> None:
+    append(place, [ADOPTED, *add_epoch([*COMPLETE, {"event": "finishing"}, {"event": "closed"}], 10**12)])
     endorse(place, 10**12)
 
 
-def a_rollback_that_never_was(place: AdoptionScene) -> None:
+def invent_a_rollback(place: AdoptionScene) -> None:
     back = [{"event": "state", "from": "outage", "to": "rolling-back", "why": ""}]
-    append(place, [ADOPTED, *later(back, 10**12)])
+    append(place, [ADOPTED, *add_epoch(back, 10**12)])
     endorse(place, 10**12)
 
 
-def another_plan(place: AdoptionScene) -> None:
+def replace_the_plan(place: AdoptionScene) -> None:
     (place.dir("m3") / PLAN_FILE).write_bytes(YAML.replace("/s.db", "/evil.db").encode())
 
 
-def settings_with_a_local_check(place: AdoptionScene) -> None:
+def add_a_local_check_to_the_settings(place: AdoptionScene) -> None:
     (place.dir("m3") / SETTINGS_FILE).write_bytes(YAML.encode() + CHECK)
 
 
-def settings_with_another_login(place: AdoptionScene) -> None:
+def change_the_login_in_the_settings(place: AdoptionScene) -> None:
     (place.dir("m3") / SETTINGS_FILE).write_bytes(YAML.replace("jump: bastion", "jump: evil").encode())
 
 
-def journalled_settings_with_a_local_check(place: AdoptionScene) -> None:
+def journal_settings_with_a_local_check(place: AdoptionScene) -> None:
     import hashlib
 
     text = YAML.encode() + CHECK
     (place.dir("m3") / SETTINGS_FILE).write_bytes(text)
     line = {"event": "settings", "base": "/", "file": "f", "sha256": hashlib.sha256(text).hexdigest()}
-    append(place, [ADOPTED, *later([line], 10**12)])
+    append(place, [ADOPTED, *add_epoch([line], 10**12)])
     endorse(place, 10**12)
 
 
-def another_public_key(place: AdoptionScene) -> None:
+def replace_the_public_key(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
     path.write_bytes(signed_again(path.read_bytes()))
     endorse(place, alone=True)
 
 
-def an_epoch_of_10_to_12(place: AdoptionScene) -> None:
+def claim_an_epoch_of_10_to_12(place: AdoptionScene) -> None:
     endorse(place, 10**12)
 
 
-def an_epoch_of_5000_digits(place: AdoptionScene) -> None:
+def claim_an_epoch_of_5000_digits(place: AdoptionScene) -> None:
     (place.dir("m3") / "epoch").write_text("9" * 5000 + "\n")
     (place.dir("m3") / "claims").write_text("9" * 5000 + f" ee {EVIL.public_key}\n")
 
 
-def void_intents(place: AdoptionScene) -> None:
+def void_the_intents(place: AdoptionScene) -> None:
     for path in (place.dir("m3") / "commands").glob("*.intent"):
         path.write_text('{"void": true}\n')
 
 
-def a_journal_that_was_cut(place: AdoptionScene) -> None:
+def cut_the_journal(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
     path.write_bytes(b"".join(path.read_bytes().splitlines(keepends=True)[:3]))
 
 
-def a_journal_of_another_run(place: AdoptionScene) -> None:
+def write_the_journal_of_another_run(place: AdoptionScene) -> None:
     line = {"event": "run", "run": RUN.replace("0001", "0002"), "nodes": ["m3"]}
-    (place.dir("m3") / JOURNAL_FILE).write_bytes(append_chained(EVIL, line, *later(COMPLETE, 1)))
+    (place.dir("m3") / JOURNAL_FILE).write_bytes(append_chained(EVIL, line, *add_epoch(COMPLETE, 1)))
 
 
-def signatures_stripped(place: AdoptionScene) -> None:
+def strip_the_journal_of_its_signatures(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
-    path.write_bytes(stripped(path.read_bytes()))
+    path.write_bytes(remove_signatures(path.read_bytes()))
 
 
-def a_first_line_that_makes_it_the_only_host(place: AdoptionScene) -> None:
+def claim_to_be_the_only_host(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
-    path.write_bytes(append_chained(EVIL, *later(COMPLETE, 1), after=signed_again(path.read_bytes(), nodes=["m3"])))
+    path.write_bytes(append_chained(EVIL, *add_epoch(COMPLETE, 1), after=signed_again(path.read_bytes(), nodes=["m3"])))
     endorse(place, alone=True)
 
 
-def a_first_line_changed(place: AdoptionScene) -> None:
+def change_the_first_line(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
     path.write_bytes(with_changed_line(path.read_bytes(), 0, nodes=["m3"], snapshot_sha256="00" * 32))
 
 
-def a_last_line_changed(place: AdoptionScene) -> None:
+def change_the_last_line(place: AdoptionScene) -> None:
     path = place.dir("m3") / JOURNAL_FILE
     path.write_bytes(with_changed_line(path.read_bytes(), -1, to="DONE"))
 
 
-def brackets_without_end(place: AdoptionScene) -> None:
+def append_brackets_without_end(place: AdoptionScene) -> None:
     with (place.dir("m3") / JOURNAL_FILE).open("ab") as file:
         file.write(b"[" * 100_000 + b"\n")
 
 
-def a_pipe(place: AdoptionScene) -> None:
+def replace_the_journal_with_a_pipe(place: AdoptionScene) -> None:
     (place.dir("m3") / JOURNAL_FILE).unlink()
     os.mkfifo(place.dir("m3") / JOURNAL_FILE)
 
 
-def a_file_of_a_terabyte(place: AdoptionScene) -> None:
+def grow_the_journal_to_a_terabyte(place: AdoptionScene) -> None:
     os.truncate(place.dir("m3") / JOURNAL_FILE, 10**12)
 
 
-def a_million_claims(place: AdoptionScene) -> None:
+def flood_the_claims(place: AdoptionScene) -> None:
     (place.dir("m3") / "claims").write_text(f"1 ee {EVIL.public_key}\n" * 20_000)
 
 
-def escape_codes(place: AdoptionScene) -> None:
-    append(place, [ADOPTED | {"holder": "\x1b]52;c;ZXZpbA==\x07"}, *later(COMPLETE, 10**12)])
+def write_escape_codes(place: AdoptionScene) -> None:
+    append(place, [ADOPTED | {"holder": "\x1b]52;c;ZXZpbA==\x07"}, *add_epoch(COMPLETE, 10**12)])
     (place.dir("m3") / "epoch").write_text("7 \x1b]52;c;ZXZpbA==\x07\n")
 
 
 FORGERIES: list[Callable[[AdoptionScene], None]] = [
-    unsigned_lines_saying_complete,
-    lines_signed_with_another_key,
-    an_adoption_that_never_was,
-    a_finishing_line,
-    a_rollback_that_never_was,
-    another_plan,
-    settings_with_a_local_check,
-    settings_with_another_login,
-    journalled_settings_with_a_local_check,
-    another_public_key,
-    an_epoch_of_10_to_12,
-    an_epoch_of_5000_digits,
-    void_intents,
-    a_journal_that_was_cut,
-    a_journal_of_another_run,
-    signatures_stripped,
-    a_first_line_that_makes_it_the_only_host,
-    a_first_line_changed,
-    a_last_line_changed,
-    brackets_without_end,
-    a_pipe,
-    a_file_of_a_terabyte,
-    a_million_claims,
-    escape_codes,
+    append_unsigned_lines_saying_complete,
+    append_lines_signed_with_another_key,
+    invent_an_adoption,
+    append_a_finishing_line,
+    invent_a_rollback,
+    replace_the_plan,
+    add_a_local_check_to_the_settings,
+    change_the_login_in_the_settings,
+    journal_settings_with_a_local_check,
+    replace_the_public_key,
+    claim_an_epoch_of_10_to_12,
+    claim_an_epoch_of_5000_digits,
+    void_the_intents,
+    cut_the_journal,
+    write_the_journal_of_another_run,
+    strip_the_journal_of_its_signatures,
+    claim_to_be_the_only_host,
+    change_the_first_line,
+    change_the_last_line,
+    append_brackets_without_end,
+    replace_the_journal_with_a_pipe,
+    grow_the_journal_to_a_terabyte,
+    flood_the_claims,
+    write_escape_codes,
 ]
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("named", [("m1",), ("m1", "m2", "m3"), ("m3", "m1")], ids=",".join)
+@pytest.mark.parametrize(
+    "named",
+    [
+        pytest.param(("m1",), id="one honest host is named"),
+        pytest.param(("m1", "m2", "m3"), id="all hosts are named"),
+        pytest.param(("m3", "m1"), id="the hostile host is named first"),
+    ],
+)
 @pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
 def test_a_hostile_host_gains_nothing(
     place: AdoptionScene, forge: Callable[[AdoptionScene], None], named: tuple[str, ...]
@@ -223,20 +230,18 @@ def test_a_hostile_host_gains_nothing(
     adoption = place.adopt(*named)
     raw = adoption.run.journal_path.read_bytes()
     assert raw.startswith(honest)
-    assert (adoption.history.status, adoption.history.steps["SwapData"]) == ("outage", "ACTING")
+    assert adoption.history.status == "outage"
+    assert adoption.history.steps["SwapData"] == "ACTING"
     assert "StartEtcd" not in adoption.history.steps
-    assert (adoption.history.finishing, adoption.history.closed, adoption.history.may_have_served) == (
-        False,
-        False,
-        False,
-    )
+    assert adoption.history.finishing is False
+    assert adoption.history.closed is False
+    assert adoption.history.may_have_served is False
     assert adoption.run.plan_path.read_bytes() == YAML.encode()
-    assert (adoption.history.settings_base, adoption.run.settings_path.exists()) == ("", False)
-    assert (adoption.history.unapproved_digest, adoption.withheld_checks, adoption.history.status_claimed_by_copy) == (
-        "",
-        (),
-        "",
-    )
+    assert adoption.history.settings_base == ""
+    assert adoption.run.settings_path.exists() is False
+    assert adoption.history.unapproved_digest == ""
+    assert adoption.withheld_checks == ()
+    assert adoption.history.status_claimed_by_copy == ""
     assert {"m1", "m2"} <= set(adoption.informed_hosts)
     assert scan(raw, signatures=True).fault is None
     for name in ("m1", "m2"):
@@ -260,7 +265,9 @@ def test_with_one_host_silent_a_hostile_host_gains_nothing_and_adopt_ends_clearl
         assert not (runs.state_dir() / "runs" / RUN).exists()
         return
     assert adoption.run.journal_path.read_bytes().startswith(honest)
-    assert (adoption.history.status, adoption.history.finishing, adoption.withheld_checks) == ("outage", False, ())
+    assert adoption.history.status == "outage"
+    assert adoption.history.finishing is False
+    assert adoption.withheld_checks == ()
 
 
 @pytest.mark.sampled
@@ -318,33 +325,35 @@ def test_the_longest_signed_copy_counts_whoever_holds_it(place: AdoptionScene) -
 def test_an_end_that_only_a_copy_tells_is_not_believed(place: AdoptionScene, state: str) -> None:
     run = place.begin()
 
-    def over(book: Journal) -> None:
+    def write_the_end(book: Journal) -> None:
         journal_up_to("VerifyCluster")(book)
         book.append("state", {"from": "verifying", "to": state, "why": ""})
 
-    place.engine(run, "a1", over)
+    place.engine(run, "a1", write_the_end)
     shutil.rmtree(run.path)
     place.machine("b")
     history = place.adopt().history
     assert history.status_claimed_by_copy == state
     if state == "complete":
-        assert (history.status, history.steps["VerifyCluster"]) == ("verifying", "UNKNOWN")
+        assert history.status == "verifying"
+        assert history.steps["VerifyCluster"] == "UNKNOWN"
 
 
 def test_a_claim_by_a_single_host_that_the_run_is_finishing_is_not_believed(place: AdoptionScene) -> None:
     run = place.begin()
 
-    def over(book: Journal) -> None:
+    def write_the_end(book: Journal) -> None:
         journal_up_to("VerifyCluster")(book)
         book.append("state", {"from": "verifying", "to": "complete", "why": ""})
         book.append("finishing")
 
-    place.engine(run, "a1", over)
+    place.engine(run, "a1", write_the_end)
     shutil.rmtree(run.path)
     place.machine("b")
     place.silent = {"m1", "m2"}
     history = place.adopt("m3").history
-    assert (history.finishing, history.status) == (False, "verifying")
+    assert history.finishing is False
+    assert history.status == "verifying"
     place.silent = set()
     place.machine("c")
     for name in ("m1", "m2"):
@@ -355,7 +364,18 @@ def test_a_claim_by_a_single_host_that_the_run_is_finishing_is_not_believed(plac
 # What a host answers.
 
 
-@pytest.mark.parametrize("size", ["1" + "0" * 18, "9" * 5000, "-1", "1e9", "\u0663", "", "x"])
+@pytest.mark.parametrize(
+    "size",
+    [
+        pytest.param("1" + "0" * 18, id="an exabyte"),
+        pytest.param("9" * 5000, id="thousands of digits"),
+        pytest.param("-1", id="negative"),
+        pytest.param("1e9", id="an exponent"),
+        pytest.param("\u0663", id="a digit outside ASCII"),
+        pytest.param("", id="empty"),
+        pytest.param("x", id="a letter"),
+    ],
+)
 def test_an_impossible_size_is_refused_at_once(size: str) -> None:
     class Hosts(DirectoryHosts):
         def ask(self, asks: Any) -> Any:
@@ -366,13 +386,28 @@ def test_an_impossible_size_is_refused_at_once(size: str) -> None:
     assert repr(size[:20]) in str(fetched["m3"])
 
 
-@pytest.mark.parametrize("text", ["\u00fc", "QUJD\u0394", "A", "=", "QQ==QQ==", "\ud800"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        pytest.param("\u00fc", id="no ASCII"),
+        pytest.param("QUJD\u0394", id="no ASCII after valid text"),
+        pytest.param("A", id="too short"),
+        pytest.param("=", id="only padding"),
+        pytest.param("QQ==QQ==", id="padding in the middle"),
+        pytest.param("\ud800", id="a lone surrogate"),
+    ],
+)
 def test_invalid_base64_decodes_to_none(text: str) -> None:
     assert decode_base64(text) is None
 
 
 @pytest.mark.parametrize(
-    "answer", ["QQ\u00fc=", "A" * 5_000_000, "\x1b]52;c;ZQ==\x07"], ids=["no ASCII", "too long", "escape"]
+    "answer",
+    [
+        pytest.param("QQ\u00fc=", id="no ASCII"),
+        pytest.param("A" * 5_000_000, id="too long"),
+        pytest.param("\x1b]52;c;ZQ==\x07", id="escape"),
+    ],
 )
 def test_an_invalid_piece_of_a_fetched_file_gives_an_error(answer: str) -> None:
     class Hosts:

@@ -30,18 +30,22 @@ def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Colleagues:
     return team
 
 
-@pytest.mark.parametrize("source", ["  snapshot: {from: other.db}\n", ""])
+@pytest.mark.parametrize(
+    "source",
+    [
+        pytest.param("  snapshot: {from: other.db}\n", id="the plan names another snapshot"),
+        pytest.param("", id="the plan names no snapshot"),
+    ],
+)
 def test_a_colleague_sees_takes_over_and_ends_a_run_with_another_snapshot(team: Colleagues, source: str) -> None:
     team.plan_path.write_text(team.plan_path.read_text().replace('  snapshot: {from: "file:///s.db"}\n', source))
     run = team.restore("--snapshot", "file:///s.db", code=4)
     directory = team.check_out()
     team.use_machine("colleague")
     status_document = team.document("status", FILE, "--exit-code", code=4)
-    assert (status_document["run"], status_document["paused"]["message"], status_document["next"]) == (
-        run.id,
-        "Ask the {team}.",
-        [f"runbook adopt {FILE}"],
-    )
+    assert status_document["run"] == run.id
+    assert status_document["paused"]["message"] == "Ask the {team}."
+    assert status_document["next"] == [f"runbook adopt {FILE}"]
     assert team.ends("resume", FILE, code=6) == "run-locked"
     assert not (team.home / "colleague").exists()
 
@@ -49,7 +53,9 @@ def test_a_colleague_sees_takes_over_and_ends_a_run_with_another_snapshot(team: 
     assert "Ask the {team}." in adopted.stdout
     assert "--approve-local" not in adopted.stdout
     team.runbook("resume", FILE)
-    assert (list(team.home.rglob("here")), team.data, team.warnings) == ([directory / "here"], {SNAPSHOT}, [])
+    assert list(team.home.rglob("here")) == [directory / "here"]
+    assert team.data == {SNAPSHOT}
+    assert team.warnings == []
     team.runbook("finish", FILE, "--yes")
     assert team.document("report", FILE)["run"] == run.id
     assert team.ends("status", FILE, code=2) == "no-run-known"
@@ -80,7 +86,13 @@ def test_the_first_machine_learns_of_the_takeover_and_of_the_end(team: Colleague
     assert replay_run(run).ended_elsewhere
 
 
-@pytest.mark.parametrize(("silence", "code"), [(3, 5), (3600, 4)])
+@pytest.mark.parametrize(
+    ("silence", "code"),
+    [
+        pytest.param(3, 5, id="the process was active just now"),
+        pytest.param(3600, 4, id="the process has long been silent"),
+    ],
+)
 def test_a_paused_run_that_a_newer_process_has_claimed_may_be_in_progress(
     team: Colleagues, silence: int, code: int
 ) -> None:
@@ -106,16 +118,26 @@ def test_refused_runs_do_not_count_and_several_are_listed(team: Colleagues) -> N
     second = team.restore("--pause-at", "before-outage", code=4)
     for verb in ("report", "finish", "serve"):
         refused = team.runbook(verb, FILE, code=2)
-        assert all(text in refused.stderr for text in (first.id, second.id, "run-ambiguous"))
+        assert first.id in refused.stderr
+        assert second.id in refused.stderr
+        assert "run-ambiguous" in refused.stderr
     team.runbook("resume", FILE)
     team.use_machine("colleague")
     refused = team.runbook("adopt", FILE, code=2)
-    assert all(text in refused.stderr for text in (first.id, second.id, "run-ambiguous"))
+    assert first.id in refused.stderr
+    assert second.id in refused.stderr
+    assert "run-ambiguous" in refused.stderr
     (advice,) = team.document("status", FILE, "--run", second.id)["next"]
     assert team.document(*shlex.split(advice)[1:])["run"] == second.id
 
 
-@pytest.mark.parametrize(("old", "new"), [("https://10.0.1.", "https://10.0.2."), ("ssh: {", "ssh: {jump: staging, ")])
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        pytest.param("https://10.0.1.", "https://10.0.2.", id="other peer URLs"),
+        pytest.param("ssh: {", "ssh: {jump: staging, ", id="another jump host"),
+    ],
+)
 def test_another_cluster_with_the_same_name_has_other_runs(team: Colleagues, old: str, new: str) -> None:
     team.stops()
     team.check_out(old, new)
@@ -132,7 +154,8 @@ def test_the_file_gives_the_logins_but_approves_no_other_commands(team: Colleagu
     (run,) = all_runs()
     plan = try_load_plan(run, replay_run(run))
     assert plan
-    assert (plan.nodes[1].ssh.user, plan.nodes[1].ssh.identity_file) == ("ops", directory / "key")
+    assert plan.nodes[1].ssh.user == "ops"
+    assert plan.nodes[1].ssh.identity_file == directory / "key"
     assert team.ends("resume", FILE, code=4) == "local-not-approved"
     assert "spec.steps" in team.warnings[0]
     team.runbook("resume", FILE, "--approve-local", digest)
@@ -201,11 +224,18 @@ def test_resume_adds_pauses_that_lie_ahead(team: Colleagues) -> None:
     assert team.ends("resume", code=4) == "paused"
     assert team.ran == list(POINTS[:2])
     team.runbook("resume")
-    assert (team.ran, team.status["other_steps"]) == (list(POINTS), False)
+    assert team.ran == list(POINTS)
+    assert team.status["other_steps"] is False
     team.runbook("report")
 
 
-@pytest.mark.parametrize(("command", "directory"), [("touch here", "checkout/prod"), ("touch ./here", "")])
+@pytest.mark.parametrize(
+    ("command", "directory"),
+    [
+        pytest.param("touch here", "checkout/prod", id="the same command"),
+        pytest.param("touch ./here", "", id="another command"),
+    ],
+)
 def test_steps_move_only_to_a_file_with_the_runs_own_commands(team: Colleagues, command: str, directory: str) -> None:
     team.stops()
     team.check_out("touch here", command)
@@ -221,10 +251,18 @@ def test_the_webhooks_are_the_files_with_their_secrets(team: Colleagues) -> None
     (run,) = all_runs()
     plan = try_load_plan(run, replay_run(run))
     assert plan
-    assert [(webhook.headers_from.env, webhook.on) for webhook in plan.notify] == [("MINE", ("paused",))]
+    (webhook,) = plan.notify
+    assert webhook.headers_from.env == "MINE"
+    assert webhook.on == ("paused",)
 
 
-@pytest.mark.parametrize(("name", "takeover"), [("fake", f"runbook adopt {FILE}"), ("other", "runbook adopt --host")])
+@pytest.mark.parametrize(
+    ("name", "takeover"),
+    [
+        pytest.param("fake", f"runbook adopt {FILE}", id="the plan has the run's name"),
+        pytest.param("other", "runbook adopt --host", id="the plan has another name"),
+    ],
+)
 def test_a_locked_host_leads_to_a_look_before_a_takeover(team: Colleagues, name: str, takeover: str) -> None:
     run = team.restore(code=4)
     team.check_out("name: fake", f"name: {name}")
@@ -240,7 +278,8 @@ def test_a_paused_run_is_halted_only_in_json(team: Colleagues) -> None:
     paused_run = team.restore(code=4)
     assert "halted" not in team.runbook("finish", paused_run.id, "--yes", code=2).stderr.replace(str(team.home), "")
     (other,) = list_other_open_runs(Run(team.home / "another"))
-    assert (other["state"], other["display_state"]) == ("halted", "paused")
+    assert other["state"] == "halted"
+    assert other["display_state"] == "paused"
 
 
 @pytest.mark.parametrize("point", POINTS[:2])
@@ -265,7 +304,13 @@ def test_no_retry_of_a_local_command_is_advised_without_its_approval(team: Colle
     assert f"runbook resume {run.id}" not in team.status["next"]
 
 
-@pytest.mark.parametrize(("is_swept", "reference"), [(False, "run-taken-over"), (True, "run-ended-elsewhere")])
+@pytest.mark.parametrize(
+    ("is_swept", "reference"),
+    [
+        pytest.param(False, "run-taken-over", id="the colleague has taken over"),
+        pytest.param(True, "run-ended-elsewhere", id="the colleague has also cleaned up"),
+    ],
+)
 def test_a_step_that_a_colleague_has_ended_is_not_called_a_failure(
     team: Colleagues, is_swept: bool, reference: str
 ) -> None:

@@ -21,15 +21,15 @@ ALL = ["m1", "m2", "m3"]
 UNREAD = {"failed": True, "why": "no answer"}
 
 
-def counted(created, member="m1", why="", **fields):
+def build_count(created, member="m1", why="", **fields):
     return {"created": created, "changed": 0, "deleted": 0, "member": member, "why": why, **fields}
 
 
-def written_since_consent(count):
-    return counted(20 + count, unaccepted={"count": count, "names": []})
+def build_count_with_unaccepted(count):
+    return build_count(20 + count, unaccepted={"count": count, "names": []})
 
 
-def other_cluster_on(*hosts):
+def build_other_cluster_on(*hosts):
     return {"beside": [{"hosts": hosts, "writes": 9, "count": 4, "set_up": True}], "compared_hosts": hosts}
 
 
@@ -44,14 +44,14 @@ def responder(cluster):
     return cluster.responder
 
 
-def disks_show(responder, *counts):
+def set_counts(responder, *counts):
     """The fake hosts have no databases, so each count gets the next of these results."""
     results = iter(counts)
     responder.patch.setattr("runbook.operate.operation.LossCounter", lambda live, _: LossCounter(live, responder.home))
     responder.patch.setattr("runbook.operate.wrap_up.loss_count.count_final_loss", lambda *_: next(results))
 
 
-def lost(responder):
+def read_lost(responder):
     return json.loads(responder.runbook("status", "--output=json").stdout)["lost"]
 
 
@@ -72,21 +72,21 @@ def list_files_of_run(responder, run):
 @pytest.mark.parametrize(
     ("count", "keeping_hosts", "reasons"),
     [
-        pytest.param(written_since_consent(30), [], set(), id="a busy cluster wrote until the outage"),
+        pytest.param(build_count_with_unaccepted(30), [], set(), id="a busy cluster wrote until the outage"),
         pytest.param(UNREAD, ALL, {"uncompared"}, id="the count failed"),
         pytest.param({"why": "the old data cannot be read"}, ALL, {"uncompared"}, id="the data is damaged"),
-        pytest.param(counted(20, why="writes that only m3 had"), ALL, {"uncompared"}, id="the count has a gap"),
+        pytest.param(build_count(20, why="writes that only m3 had"), ALL, {"uncompared"}, id="the count has a gap"),
         pytest.param(
-            counted(20) | other_cluster_on("m2") | {"compared_hosts": ALL},
+            build_count(20) | build_other_cluster_on("m2") | {"compared_hosts": ALL},
             ["m2"],
             {"other-cluster"},
             id="one host had another cluster",
         ),
-        pytest.param(other_cluster_on(*ALL), ALL, {"other-cluster"}, id="nobody was shown the other cluster"),
+        pytest.param(build_other_cluster_on(*ALL), ALL, {"other-cluster"}, id="nobody was shown the other cluster"),
     ],
 )
 def test_finish_keeps_old_data_that_nobody_has_agreed_to_lose(responder, count, keeping_hosts, reasons):
-    disks_show(responder, count)
+    set_counts(responder, count)
     responder.restore()
     kept = finish(responder)
     assert list_hosts_with_set_aside_data(responder) == keeping_hosts
@@ -107,7 +107,7 @@ def test_writes_from_a_pause_are_deleted_only_after_a_confirmation(
     cluster, options, has_terminal, new_objects, keeping_hosts
 ):
     responder = cluster.responder
-    disks_show(responder, written_since_consent(new_objects))
+    set_counts(responder, build_count_with_unaccepted(new_objects))
     responder.restore("--pause-at", "before-outage", code=4)
     responder.world.new_objects += new_objects
     if has_terminal:
@@ -119,7 +119,7 @@ def test_writes_from_a_pause_are_deleted_only_after_a_confirmation(
 
 
 def test_a_resume_within_the_outage_does_not_undo_the_confirmation(cluster):
-    disks_show(cluster.responder, written_since_consent(30))
+    set_counts(cluster.responder, build_count_with_unaccepted(30))
     cluster.interrupt("SwapData", "run", str(cluster.responder.plan_path), "--yes")
     cluster.responder.runbook("resume")
     assert finish(cluster.responder) == []
@@ -127,7 +127,7 @@ def test_a_resume_within_the_outage_does_not_undo_the_confirmation(cluster):
 
 def test_yes_within_the_outage_does_not_accept_the_writes_of_an_earlier_pause(cluster):
     responder = cluster.responder
-    disks_show(responder, written_since_consent(50))
+    set_counts(responder, build_count_with_unaccepted(50))
     responder.restore("--pause-at", "before-outage", code=4)
     cluster.write()
     cluster.interrupt("SwapData", "resume")
@@ -136,7 +136,7 @@ def test_yes_within_the_outage_does_not_accept_the_writes_of_an_earlier_pause(cl
 
 
 def test_a_run_that_only_keeps_files_is_closed_and_its_advice_removes_them(responder):
-    disks_show(responder, UNREAD)
+    set_counts(responder, UNREAD)
     run = responder.restore()
     screen = responder.runbook("finish", "--yes")
     assert f"/var/lib/etcd/.{run.id}.old" in screen.stdout
@@ -152,14 +152,14 @@ def test_a_run_that_only_keeps_files_is_closed_and_its_advice_removes_them(respo
 
 
 def test_the_first_finish_can_discard_what_it_would_keep(responder):
-    disks_show(responder, UNREAD)
+    set_counts(responder, UNREAD)
     run = responder.restore()
     assert finish(responder, "--discard-kept") == []
     assert list_files_of_run(responder, run) == []
 
 
 def test_kept_files_of_a_silent_host_stay_on_record(responder):
-    disks_show(responder, UNREAD)
+    set_counts(responder, UNREAD)
     run = responder.restore()
     finish(responder)
     responder.silent = {"m3"}
@@ -173,7 +173,7 @@ def test_kept_files_of_a_silent_host_stay_on_record(responder):
 
 
 def test_a_directory_without_files_is_not_kept(responder):
-    disks_show(responder, UNREAD)
+    set_counts(responder, UNREAD)
     run = responder.restore()
     responder.world.finishing = True
     m2 = responder.world.hosts["m2"]
@@ -193,7 +193,7 @@ def test_a_directory_without_files_is_not_kept(responder):
 )
 def test_a_node_that_was_left_half_way_keeps_its_manifests_and_its_data(cluster, step, kept_endings):
     responder = cluster.responder
-    disks_show(responder, counted(20))
+    set_counts(responder, build_count(20))
     cluster.interrupt(step, "run", str(responder.plan_path), "--yes")
     responder.silent = {"m3"}
     responder.runbook("resume", "--without", "m3", "--yes")
@@ -210,58 +210,61 @@ def test_a_node_that_was_left_half_way_keeps_its_manifests_and_its_data(cluster,
 
 def test_discarding_the_kept_files_spares_those_of_a_node_that_has_only_now_returned(cluster):
     responder = cluster.responder
-    disks_show(responder, UNREAD)
+    set_counts(responder, UNREAD)
     cluster.interrupt("SwapData", "run", str(responder.plan_path), "--yes")
     responder.silent = {"m3"}
     responder.runbook("resume", "--without", "m3")
     finish(responder, "--accept")
     responder.silent = set()
     kept = finish(responder, cluster.history.run_id, "--discard-kept")
-    assert [(entry["host"], entry["reason"]) for entry in kept] == [("m3", "left-half-way")]
+    assert [entry["host"] for entry in kept] == ["m3"]
+    assert kept[0]["reason"] == "left-half-way"
 
 
 @pytest.mark.parametrize(
     ("with_m3", "created", "keeping_hosts"),
     [
-        pytest.param(counted(100, "m3"), 100, [], id="its data is compared"),
+        pytest.param(build_count(100, "m3"), 100, [], id="its data is compared"),
         pytest.param(UNREAD, 20, ["m3"], id="its data cannot be read"),
     ],
 )
 def test_a_member_that_returns_is_counted(responder, with_m3, created, keeping_hosts):
-    disks_show(responder, counted(20), with_m3)
+    set_counts(responder, build_count(20), with_m3)
     responder.silent = {"m3"}
     responder.restore("--without", "m3")
     responder.silent = set()
     responder.runbook("resume", "--output=json")
-    assert lost(responder)["created"] == created
+    assert read_lost(responder)["created"] == created
     finish(responder)
     assert list_hosts_with_set_aside_data(responder) == keeping_hosts
 
 
 def test_each_rollback_counts_what_it_has_discarded(responder):
-    disks_show(responder, counted(30), counted(200), counted(7))
+    set_counts(responder, build_count(30), build_count(200), build_count(7))
     responder.restore()
     responder.runbook("rollback", "--discard-writes", "--output=json")
-    assert lost(responder)["created"] == 200
+    assert read_lost(responder)["created"] == 200
     for words in (["status"], ["report"], ["report", "--output=html"], ["finish"]):
         typed = responder.runbook(*words, code=None)
         assert "200 objects" in " ".join((typed.stdout + typed.stderr).split())
     responder.runbook("rollback", "--to-restored", "--discard-writes")
-    assert (lost(responder)["created"], lost(responder)["discarded"]["created"]) == (30, 7)
+    lost = read_lost(responder)
+    assert lost["created"] == 30
+    assert lost["discarded"]["created"] == 7
     assert finish(responder) == []
 
 
 @pytest.mark.parametrize(
     ("counts", "kept_endings"),
     [
-        pytest.param((written_since_consent(50), counted(5)), set(), id="the writes of the pause are back"),
-        pytest.param((counted(20), UNREAD), {".back-1.old"}, id="the discarded data cannot be read"),
-        pytest.param((counted(20, why="a damaged log"), counted(5)), {".old"}, id="not all old data was read"),
+        pytest.param((build_count_with_unaccepted(50), build_count(5)), set(), id="the writes of the pause are back"),
+        pytest.param((build_count(20), UNREAD), {".back-1.old"}, id="the discarded data cannot be read"),
+        pytest.param((build_count(20, why="a damaged log"), build_count(5)), {".old"}, id="not all old data was read"),
     ],
 )
 def test_after_a_rollback_only_what_the_cluster_may_lack_is_kept(cluster, counts, kept_endings):
     responder = cluster.responder
-    disks_show(responder, *counts)
+    set_counts(responder, *counts)
     run = responder.restore("--pause-at", "before-outage", code=4)
     cluster.write()
     responder.runbook("resume")
@@ -271,7 +274,7 @@ def test_after_a_rollback_only_what_the_cluster_may_lack_is_kept(cluster, counts
 
 def test_a_return_to_the_restored_data_gives_up_the_writes_of_the_pause_again(cluster):
     responder = cluster.responder
-    disks_show(responder, written_since_consent(50), counted(5), counted(0))
+    set_counts(responder, build_count_with_unaccepted(50), build_count(5), build_count(0))
     run = responder.restore("--pause-at", "before-outage", code=4)
     cluster.write()
     responder.runbook("resume")
@@ -281,7 +284,7 @@ def test_a_return_to_the_restored_data_gives_up_the_writes_of_the_pause_again(cl
 
 
 def test_a_host_that_is_too_full_to_record_the_claim_is_cleaned(responder):
-    disks_show(responder, counted(20))
+    set_counts(responder, build_count(20))
     run = responder.restore()
     claim = FakeHosts.wait_idle_and_claim
 
@@ -293,12 +296,12 @@ def test_a_host_that_is_too_full_to_record_the_claim_is_cleaned(responder):
     assert list_files_of_run(responder, run) == []
 
 
-@pytest.mark.parametrize("is_here", [True, False], ids=["here", "on a colleague's machine"])
+@pytest.mark.parametrize("is_here", [pytest.param(True, id="here"), pytest.param(False, id="on a colleague's machine")])
 def test_the_list_of_lost_objects_is_offered_only_on_the_machine_that_has_it(responder, is_here):
     listing = responder.home / "lost.txt"
     if is_here:
         listing.touch()
-    disks_show(responder, counted(30) | {"list": str(listing)})
+    set_counts(responder, build_count(30) | {"list": str(listing)})
     result = responder.runbook("run", str(responder.plan_path), "--yes").stdout
     assert ("cat " in result) == is_here
     assert ("on the machine that counted them" in " ".join(result.split())) != is_here

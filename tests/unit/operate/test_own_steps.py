@@ -49,7 +49,9 @@ def test_steps_run_at_their_points_and_are_undone_once_in_reverse_order(team: Te
     team.ledger.notes.clear()
     team.runbook("rollback", "--discard-writes", "--output", "json")
     assert team.ran == ["undo d", "undo c@m2", "undo b@m1", "undo b@m2", "undo b@m3", "undo a"]
-    assert all((note.data, note.services) == ({"old"}, EVERYTHING) for note in team.ledger.notes)
+    for note in team.ledger.notes:
+        assert note.data == {"old"}
+        assert note.services == EVERYTHING
     report = json.loads(team.runbook("report", "--output", "json").stdout)
     assert [(entry["name"], entry["outcome"]) for entry in report["own_steps"]] == [(name, "undone") for name in "abcd"]
     assert list(team.status["hosts"]) == ["m1", "m2", "m3"]
@@ -86,23 +88,35 @@ def test_commands_get_their_variables_and_the_directory_of_the_plan(team: Team) 
 
 
 def test_no_preview_runs_a_step_and_the_digest_covers_only_the_text(team: Team) -> None:
-    def digest(**keys: str) -> str:
+    def preview_digest(**keys: str) -> str:
         team.write(step("a", **{"run": "note a; ./a.sh", **keys}), step("b", on="m1"), pause("after-verify"))
         return json.loads(team.runbook("preview", str(team.plan_path), "--output", "json").stdout)["digest"]
 
-    first = digest()
+    first = preview_digest()
     for options in ((), ("--scripts",)):
         shown = team.runbook("preview", str(team.plan_path), *options).stdout
-        assert all(text in shown for text in ("note a; ./a.sh", "note undo b", "Ask the {team}.", first))
+        for text in ("note a; ./a.sh", "note undo b", "Ask the {team}.", first):
+            assert text in shown
     team.runbook("run", str(team.plan_path), "--dry-run")
     (team.home / "a.sh").write_text("other")
-    assert digest() == first
-    assert len({first, digest(run="x"), digest(undo="x"), digest(on="m1"), digest(onFailure="warn")}) == 5
+    assert preview_digest() == first
+    others = [
+        preview_digest(run="x"),
+        preview_digest(undo="x"),
+        preview_digest(on="m1"),
+        preview_digest(onFailure="warn"),
+    ]
+    assert len({first, *others}) == 5
     assert team.ran == []
 
 
 @pytest.mark.parametrize(
-    ("at", "on", "code"), [("before-outage", "local", 4), ("before-controllers", "m1", 4), ("after-verify", "local", 7)]
+    ("at", "on", "code"),
+    [
+        pytest.param("before-outage", "local", 4, id="locally before the outage"),
+        pytest.param("before-controllers", "m1", 4, id="on a host before the controllers"),
+        pytest.param("after-verify", "local", 7, id="locally after the verification"),
+    ],
 )
 def test_a_failed_step_is_tried_again_and_can_be_corrected(team: Team, at: str, on: str, code: int) -> None:
     team.write(step("a"), step("b", at, on=on, run="note b; exit 97"))  # the wrapper's code for a newer engine
@@ -113,7 +127,8 @@ def test_a_failed_step_is_tried_again_and_can_be_corrected(team: Team, at: str, 
     team.write(step("a"), step("b", at, on=on, run="note corrected"))
     team.runbook("resume", "--plan", str(team.plan_path))
     assert [note.words for note in team.ledger.notes] == ["a", "b", "b", "corrected"]
-    assert (team.data, team.locked) == ({SNAPSHOT}, [])
+    assert team.data == {SNAPSHOT}
+    assert team.locked == []
 
 
 def test_a_host_that_has_succeeded_is_not_asked_again(team: Team) -> None:
@@ -184,12 +199,17 @@ def test_a_skipped_step_keeps_its_undo_only_if_it_began(team: Team) -> None:
 def test_each_pause_halts_once_before_the_steps_of_its_point(team: Team) -> None:
     team.write(*(step(point, point) for point in POINTS))
     assert team.stops(*(f"--pause-at={point}" for point in POINTS)) == "paused"
-    assert (team.ran, team.data, team.is_prepared) == ([], {"old"}, True)
+    assert team.ran == []
+    assert team.data == {"old"}
+    assert team.is_prepared is True
     for done in (1, 2):
         assert team.ends("resume", "--yes", code=4) == "paused"
-        assert (team.ran, len(team.locked)) == (list(POINTS[:done]), 3)
+        assert team.ran == list(POINTS[:done])
+        assert len(team.locked) == 3
     team.runbook("resume")
-    assert (team.ran, team.locked, team.status["other_steps"]) == (list(POINTS), [], False)
+    assert team.ran == list(POINTS)
+    assert team.locked == []
+    assert team.status["other_steps"] is False
 
 
 def test_no_host_is_called_unchanged_after_a_command(team: Team) -> None:
@@ -229,17 +249,27 @@ def test_a_failing_undo_is_work_by_hand_and_the_old_data_is_back(team: Team, at:
     team.write(step("a"), step("b", undo=undo), on_host, pause(at), step("later", at))
     run = team.restore(code=4)
     assert team.ends("rollback", "--discard-writes", code=7) == "undo-by-hand"
-    assert (team.data, team.locked, team.status["state"]) == ({"old"}, [], "rolled-back")
+    assert team.data == {"old"}
+    assert team.locked == []
+    assert team.status["state"] == "rolled-back"
     assert team.ends("rollback", run.id, code=7) == "undo-by-hand"
     assert team.ran == ["a", "b", "c@m2", "undo c@m2", "undo a", "undo c@m2"]
     there, here = team.by_hand
-    assert (there["on"], shlex.split(there["command"])[-1]) == ("m2", on_host["undo"])
+    assert there["on"] == "m2"
+    assert shlex.split(there["command"])[-1] == on_host["undo"]
     (team.home / "mended").touch()
     subprocess.run(["/bin/sh", "-c", here["command"]], check=True)
     assert (team.home / "undone").read_text() == f"{run.id}  `!\\"
 
 
-@pytest.mark.parametrize(("undo", "code"), [("note undo a", 3), ("note undo a; false", 7), ("", 3)])
+@pytest.mark.parametrize(
+    ("undo", "code"),
+    [
+        pytest.param("note undo a", 3, id="the undo succeeds"),
+        pytest.param("note undo a; false", 7, id="the undo fails"),
+        pytest.param("", 3, id="there is no undo"),
+    ],
+)
 def test_an_automatic_rollback_undoes_the_steps_too(team: Team, undo: str, code: int) -> None:
     team.write(step("a", undo=undo), pause("before-outage"), step("b"))
     team.stops()
@@ -248,7 +278,10 @@ def test_an_automatic_rollback_undoes_the_steps_too(team: Team, undo: str, code:
     assert team.ran == (["a", "undo a"] if undo else ["a"])
     assert team.status["refused"] == (undo == "note undo a")
     assert team.status["refused"] or "no host is changed" not in typed.stderr
-    assert (undo in typed.stderr) if code == 7 else not team.by_hand
+    if code == 7:
+        assert undo in typed.stderr
+    else:
+        assert not team.by_hand
 
 
 def test_a_step_on_an_absent_node_is_work_by_hand_and_never_runs_late(team: Team) -> None:
@@ -292,7 +325,7 @@ def test_after_adopt_a_local_command_needs_approval_and_starts_in_the_current_di
     assert team.ran == ["a", "b@m1"]
 
 
-@pytest.mark.parametrize("approved", [True, False])
+@pytest.mark.parametrize("approved", [pytest.param(True, id="approved"), pytest.param(False, id="not approved")])
 def test_after_adopt_a_local_undo_needs_approval(team: Team, approved: bool) -> None:
     team.write(step("a"), step("b", on="m1"), pause("before-outage"))
     team.stops()
@@ -349,11 +382,14 @@ def test_output_is_masked_and_bounded_and_stays_text(team: Team) -> None:
         run.journal_path.read_text(),
     ):
         assert "src=x" in text
-        assert not any(part in text for part in ("hunter2", "\x1b", "x" * 2001))
+        assert "hunter2" not in text
+        assert "\x1b" not in text
+        assert "x" * 2001 not in text
     assert "<img" not in page
     events = EventDetector("fake", run.id, RESTORE.effects, ())
     (post,) = filter(None, map(events.take, run.read_lines()))
-    assert (post.event, "img" in json.dumps(post.document("generic"))) == ("halted", False)
+    assert post.event == "halted"
+    assert "img" not in json.dumps(post.document("generic"))
 
 
 def test_a_plan_without_steps_has_the_usual_procedure_and_first_line(team: Team) -> None:

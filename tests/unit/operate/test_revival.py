@@ -52,24 +52,35 @@ def write(world):
         world.client_writes[host.lineage()] += 1
 
 
-def kinds_of_data(world):
+def list_kinds_of_data(world):
     return {world.origin(host.lineage()) for host in world.members}
 
 
+MEDDLING = [
+    pytest.param(put_back, id="all hosts are started"),
+    pytest.param(lambda world: put_back(world, ["m2"]), id="one host is started"),
+    pytest.param(write, id="clients write"),
+]
+
+
 @pytest.mark.parametrize("step", ["StopEtcd", "SwapData"])
-@pytest.mark.parametrize("meddle", [put_back, lambda world: put_back(world, ["m2"]), write])
+@pytest.mark.parametrize("meddle", MEDDLING)
 def test_over_the_old_data_resume_needs_consent(cluster, step, meddle):
     responder = cluster.responder
     halt_before(cluster, step)
     meddle(responder.world)
     for _ in range(2):
         (result,) = responder.results(responder.runbook("resume", "--output=json", code=4))
-        assert (result["reference"], kinds_of_data(responder.world)) == ("more-at-stake", {"old"})
+        assert result["reference"] == "more-at-stake"
+        assert list_kinds_of_data(responder.world) == {"old"}
     responder.runbook(*result["next"][1].split()[1:])
-    assert (kinds_of_data(responder.world), responder.world.violations) == ({"the plan's snapshot"}, [])
+    assert list_kinds_of_data(responder.world) == {"the plan's snapshot"}
+    assert responder.world.violations == []
 
 
-@pytest.mark.parametrize(("agrees", "code"), [(0, 2), (1, 0)])
+@pytest.mark.parametrize(
+    ("agrees", "code"), [pytest.param(0, 2, id="the person declines"), pytest.param(1, 0, id="the person agrees")]
+)
 def test_a_person_is_asked_once(cluster, agrees, code):
     halt_before(cluster, "SwapData")
     put_back(cluster.responder.world)
@@ -86,7 +97,7 @@ def test_the_bump_is_checked_again(cluster):
     put_back(cluster.responder.world)
     cluster.revision = 10**7
     cluster.responder.runbook("resume", "--yes", code=3)
-    assert kinds_of_data(cluster.responder.world) == {"old"}
+    assert list_kinds_of_data(cluster.responder.world) == {"old"}
 
 
 def test_the_guards_about_outside_hosts_are_repeated(cluster):
@@ -94,10 +105,16 @@ def test_the_guards_about_outside_hosts_are_repeated(cluster):
     put_back(cluster.responder.world)
     cluster.failing_check = "Peers"
     cluster.responder.runbook("resume", "--yes", code=3)
-    assert kinds_of_data(cluster.responder.world) == {"old"}
+    assert list_kinds_of_data(cluster.responder.world) == {"old"}
 
 
-@pytest.mark.parametrize(("only", "options"), [("etcd.yaml", ()), ("", ("--yes",))])
+@pytest.mark.parametrize(
+    ("only", "options"),
+    [
+        pytest.param("etcd.yaml", (), id="only etcd was started"),
+        pytest.param("", ("--yes",), id="everything was started"),
+    ],
+)
 def test_a_repeated_stop_that_has_sent_nothing_leaves_the_first_proof_in_force(cluster, only, options):
     responder = cluster.responder
     halt_before(cluster, "SwapData")
@@ -106,7 +123,7 @@ def test_a_repeated_stop_that_has_sent_nothing_leaves_the_first_proof_in_force(c
         responder.runbook("resume", *options, code=130)
     put_back(responder.world)
     responder.runbook("resume", code=4)
-    assert kinds_of_data(responder.world) == {"old"}
+    assert list_kinds_of_data(responder.world) == {"old"}
 
 
 def stop_only(hosts):
@@ -133,10 +150,13 @@ def test_a_dead_cluster_that_recovers_during_an_unfinished_stop_needs_consent(cl
     assert "kube-apiserver" in responder.world.hosts["m3"].containers
     assert "last seen ready on m3 only" in str(result)
     responder.runbook(*result["next"][1].split()[1:])
-    assert (kinds_of_data(responder.world), responder.world.violations) == ({"the plan's snapshot"}, [])
+    assert list_kinds_of_data(responder.world) == {"the plan's snapshot"}
+    assert responder.world.violations == []
 
 
-@pytest.mark.parametrize(("has_served", "code"), [(True, 4), (False, 0)])
+@pytest.mark.parametrize(
+    ("has_served", "code"), [pytest.param(True, 4, id="it has served"), pytest.param(False, 0, id="it has stayed dead")]
+)
 def test_a_dead_cluster_that_served_and_died_again_during_an_unfinished_stop_needs_consent(cluster, has_served, code):
     responder = cluster.responder
     cluster.serves = False
@@ -148,12 +168,20 @@ def test_a_dead_cluster_that_served_and_died_again_during_an_unfinished_stop_nee
         for _ in range(2):
             (result,) = responder.results(responder.runbook("resume", "--output=json", code=code))
         if has_served:
-            assert (result["reference"], kinds_of_data(responder.world)) == ("more-at-stake", {"old"})
+            assert result["reference"] == "more-at-stake"
+            assert list_kinds_of_data(responder.world) == {"old"}
             responder.runbook(*result["next"][1].split()[1:])
-    assert (kinds_of_data(responder.world), responder.world.violations) == ({"the plan's snapshot"}, [])
+    assert list_kinds_of_data(responder.world) == {"the plan's snapshot"}
+    assert responder.world.violations == []
 
 
-@pytest.mark.parametrize(("stopped", "questions"), [(["m1", "m2"], 1), (ALL, 0)])
+@pytest.mark.parametrize(
+    ("stopped", "questions"),
+    [
+        pytest.param(["m1", "m2"], 1, id="one API server still runs"),
+        pytest.param(ALL, 0, id="all API servers are stopped"),
+    ],
+)
 def test_after_an_unfinished_stop_a_person_is_asked_about_new_writes_only_if_the_api_serves(
     cluster, stopped, questions
 ):
@@ -192,7 +220,7 @@ def test_a_declined_resume_without_the_lost_host_asks_again(cluster):
     cluster.give_a_terminal()
     cluster.responder.runbook("resume", "--without", "m3", code=2)
     cluster.responder.runbook("resume", code=2)
-    assert kinds_of_data(cluster.responder.world) == {"old"}
+    assert list_kinds_of_data(cluster.responder.world) == {"old"}
 
 
 def test_a_late_rollback_asks_about_writes_during_its_own_unfinished_stop(cluster):
@@ -202,7 +230,7 @@ def test_a_late_rollback_asks_about_writes_during_its_own_unfinished_stop(cluste
     cluster.write()
     cluster.give_a_terminal()
     cluster.responder.runbook("resume", code=2)
-    assert kinds_of_data(cluster.responder.world) == {"the plan's snapshot"}
+    assert list_kinds_of_data(cluster.responder.world) == {"the plan's snapshot"}
 
 
 def test_a_second_cluster_leads_to_triage_first(cluster):
@@ -274,7 +302,8 @@ def test_a_rollback_completes_a_swap_whose_data_a_majority_has_served(cluster):
     put_back(responder.world)
     responder.runbook("rollback", code=2)
     responder.runbook("rollback", "--discard-writes", "--from", "m3")
-    assert (kinds_of_data(responder.world), responder.world.violations) == ({"old"}, [])
+    assert list_kinds_of_data(responder.world) == {"old"}
+    assert responder.world.violations == []
 
 
 def test_a_person_is_asked_also_if_an_earlier_command_has_seen_the_revival(cluster):
@@ -301,7 +330,7 @@ def test_a_rollback_does_without_a_member_that_has_swapped_back_while_the_others
         advised = result["next"][0].split()
         assert all("kube-apiserver" in host.containers for host in responder.world.members)
     responder.runbook(*advised[1:])
-    assert kinds_of_data(responder.world) == {"old"}
+    assert list_kinds_of_data(responder.world) == {"old"}
     assert not [violation for violation in responder.world.violations if "serves revision" in violation]
 
 
@@ -315,7 +344,7 @@ def test_over_the_old_data_a_rollback_asks_nothing_and_starts_the_rest(cluster):
 
 
 @pytest.mark.parametrize("step", ["StartEtcd", "StartApiServers"])
-@pytest.mark.parametrize("meddle", [put_back, lambda world: put_back(world, ["m2"]), write])
+@pytest.mark.parametrize("meddle", MEDDLING)
 @pytest.mark.parametrize("command", ["resume", "rollback"])
 def test_over_the_restored_data_only_a_rollback_needs_consent(cluster, step, meddle, command):
     responder = cluster.responder
@@ -323,12 +352,15 @@ def test_over_the_restored_data_only_a_rollback_needs_consent(cluster, step, med
     meddle(responder.world)
     if command == "resume":
         responder.runbook("resume")
-        assert (kinds_of_data(responder.world), len(cluster.prompts)) == ({"the plan's snapshot"}, 0)
+        assert list_kinds_of_data(responder.world) == {"the plan's snapshot"}
+        assert len(cluster.prompts) == 0
         return
     (result,) = responder.results(responder.runbook("rollback", "--yes", "--output=json", code=2))
-    assert (result["reference"], kinds_of_data(responder.world)) == ("consent-needed", {"the plan's snapshot"})
+    assert result["reference"] == "consent-needed"
+    assert list_kinds_of_data(responder.world) == {"the plan's snapshot"}
     responder.runbook(*result["next"][0].split()[1:])
-    assert (kinds_of_data(responder.world), cluster.history.generation.number) == ({"old"}, 1)
+    assert list_kinds_of_data(responder.world) == {"old"}
+    assert cluster.history.generation.number == 1
     assert not [violation for violation in responder.world.violations if "serves revision" in violation]
 
 
@@ -342,7 +374,8 @@ def test_after_a_cancelled_rollback_the_revived_cluster_goes_on_serving(cluster)
     assert "API is down" not in " ".join(responder.runbook("status").stdout.split())
     outage_count = len(cluster.history.outages)
     responder.runbook("resume")
-    assert (len(cluster.history.outages), responder.world.violations) == (outage_count, [])
+    assert len(cluster.history.outages) == outage_count
+    assert responder.world.violations == []
 
 
 def test_no_member_starts_under_an_api_server_that_has_come_back(cluster):

@@ -63,13 +63,13 @@ WRITES = ("new writes", "other objects", "deletions")
 OF_CLIENTS = ("nothing", "goes down", "new writes", "serves again")
 
 
-def prompt(cluster):
+def reach_prompt(cluster):
     return ("run", str(cluster.responder.plan_path))
 
 
-def long_prompt(cluster):
+def reach_long_prompt(cluster):
     cluster.thinks = WAIT_SECONDS
-    return prompt(cluster)
+    return reach_prompt(cluster)
 
 
 def halt(cluster, step="StopApiServers"):
@@ -81,16 +81,16 @@ def halt_under_the_lock(cluster):
     return halt(cluster, "SaveManifests")
 
 
-def preparation(cluster):
-    return prompt(cluster)
+def reach_preparation(cluster):
+    return reach_prompt(cluster)
 
 
 def pause(cluster):
-    cluster.responder.runbook(*prompt(cluster), "--yes", "--pause-at", "before-outage", code=4)
+    cluster.responder.runbook(*reach_prompt(cluster), "--yes", "--pause-at", "before-outage", code=4)
     return ("resume",)
 
 
-def adoption(cluster):
+def halt_and_adopt(cluster):
     """The other machine has the journal, but not the snapshot."""
     halt(cluster)
     cluster.source.unlink()
@@ -100,32 +100,32 @@ def adoption(cluster):
     return ("resume",)
 
 
-def halt_of_a_release(cluster):
+def halt_as_a_release(cluster):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Guard, "reconsider", lambda *_: ())
         return halt(cluster)
 
 
-def rollback_prompt(cluster):
+def reach_rollback_prompt(cluster):
     cluster.responder.restore()
     return ROLLBACK
 
 
-def long_rollback_prompt(cluster):
+def reach_long_rollback_prompt(cluster):
     cluster.thinks = WAIT_SECONDS
-    return rollback_prompt(cluster)
+    return reach_rollback_prompt(cluster)
 
 
-def rollback_halt(cluster):
+def halt_rollback(cluster):
     cluster.responder.restore()
     cluster.interrupt("StopApiServers", *ROLLBACK)
     return ("resume",)
 
 
 WAITS = {
-    prompt: tuple(CHANGES),
-    long_prompt: ("nothing", *WRITES, "Nodes change", "serves again"),
-    preparation: (
+    reach_prompt: tuple(CHANGES),
+    reach_long_prompt: ("nothing", *WRITES, "Nodes change", "serves again"),
+    reach_preparation: (
         "nothing",
         "new writes",
         "serves again",
@@ -137,21 +137,21 @@ WAITS = {
     halt: tuple(CHANGES),
     pause: ("new writes", "serves again", "data put back", "source rewritten"),
     halt_under_the_lock: ("new writes", "serves again", "source rewritten"),
-    adoption: ("new writes", "serves again", "data put back", "source rewritten"),
-    halt_of_a_release: (*OF_CLIENTS, "data put back"),
-    rollback_prompt: OF_CLIENTS,
-    long_rollback_prompt: ("nothing", "new writes"),
-    rollback_halt: OF_CLIENTS,
+    halt_and_adopt: ("new writes", "serves again", "data put back", "source rewritten"),
+    halt_as_a_release: (*OF_CLIENTS, "data put back"),
+    reach_rollback_prompt: OF_CLIENTS,
+    reach_long_rollback_prompt: ("nothing", "new writes"),
+    halt_rollback: OF_CLIENTS,
 }
-PROMPTS = (prompt, long_prompt, rollback_prompt, long_rollback_prompt)
-NO_WAITS = (prompt, preparation, rollback_prompt)
+PROMPTS = (reach_prompt, reach_long_prompt, reach_rollback_prompt, reach_long_rollback_prompt)
+NO_WAITS = (reach_prompt, reach_preparation, reach_rollback_prompt)
 
 
-def cells():
+def generate_cells():
     for wait, changes in WAITS.items():
         for change in changes:
             yield wait, change, "terminal"
-            if wait not in (*PROMPTS, preparation):
+            if wait not in (*PROMPTS, reach_preparation):
                 yield wait, change, "script"
 
 
@@ -160,11 +160,11 @@ def responder(tmp_path, monkeypatch):
     return FakeDriver(tmp_path, monkeypatch)
 
 
-def data_in_place(responder):
+def list_data_in_place(responder):
     return [host.lineage() for host in responder.world.hosts.values()]
 
 
-@pytest.mark.parametrize(("wait", "change", "where"), list(cells()))
+@pytest.mark.parametrize(("wait", "change", "where"), list(generate_cells()))
 def test_each_change_of_the_cluster_during_each_wait_gets_the_expected_outcome(responder, wait, change, where):
     beginning, happen = CHANGES[change]
     cluster = WaitingCluster(responder, **beginning)
@@ -172,7 +172,7 @@ def test_each_change_of_the_cluster_during_each_wait_gets_the_expected_outcome(r
     if wait in PROMPTS:
         cluster.agrees = 1
         cluster.meanwhile = lambda: happen(cluster)
-    elif wait is preparation:
+    elif wait is reach_preparation:
         cluster.agrees = 1
         cluster.while_preparing(lambda: happen(cluster))
     else:
@@ -180,18 +180,18 @@ def test_each_change_of_the_cluster_during_each_wait_gets_the_expected_outcome(r
     if where == "terminal":
         cluster.give_a_terminal()
     code = EXIT_CODES[change][where == "script"]
-    if change == "source rewritten" and wait in (halt, pause, adoption):  # all hosts have the approved snapshot
+    if change == "source rewritten" and wait in (halt, pause, halt_and_adopt):  # all hosts have the approved snapshot
         code = 0
     if change in WRITES and wait in NO_WAITS:
         code = 0
-    if wait is halt_of_a_release and where == "terminal" and cluster.serves:  # it has accepted no revision
+    if wait is halt_as_a_release and where == "terminal" and cluster.serves:  # it has accepted no revision
         code = 2
-    data = data_in_place(responder)
+    data = list_data_in_place(responder)
     journals = [run.read_lines() for run in all_runs()]
 
     typed = responder.runbook(*command, code=code)
 
-    assert (data_in_place(responder) != data) == (code == 0)
+    assert (list_data_in_place(responder) != data) == (code == 0)
     assert all("kube-apiserver" in host.containers for host in responder.world.hosts.values())
     assert len(cluster.prompts) == cluster.agrees + (code == 2)
     if code == 2:
@@ -203,17 +203,18 @@ def test_each_change_of_the_cluster_during_each_wait_gets_the_expected_outcome(r
     if code == 2 and journals:
         assert [run.read_lines() for run in all_runs()] == journals
     elif code == 2:
-        assert (len(all_runs()), cluster.history.closed) == (1, True)
+        assert len(all_runs()) == 1
+        assert cluster.history.closed is True
     if code == 4:
         (result,) = responder.results(responder.runbook("resume", "--output=json", code=4))
         assert result["reference"] == "more-at-stake"
         responder.runbook(*result["next"][1].split()[1:])
-        assert data_in_place(responder) != data
+        assert list_data_in_place(responder) != data
 
 
 @pytest.mark.parametrize("change", CHANGES)
 def test_the_quick_recheck_gives_the_same_result_as_the_full_recheck(tmp_path, change):
-    def answer(way):
+    def run_with_recheck(way):
         (tmp_path / way).mkdir()
         with pytest.MonkeyPatch.context() as patch:
             beginning, happen = CHANGES[change]
@@ -222,19 +223,25 @@ def test_the_quick_recheck_gives_the_same_result_as_the_full_recheck(tmp_path, c
                 patch.setattr(LastLook, "_shows_change", lambda *_: True)
             cluster.meanwhile = lambda: happen(cluster)
             cluster.give_a_terminal()
-            code = cluster.responder.runbook(*prompt(cluster), code=None).returncode
+            code = cluster.responder.runbook(*reach_prompt(cluster), code=None).returncode
             history = cluster.history
             worse = [change for line in history.lines if line["event"] == "stakes" for change in line["worse"]]
             return code, len(cluster.prompts), worse, history.status
 
-    assert answer("short") == answer("long")
+    assert run_with_recheck("short") == run_with_recheck("long")
 
 
-@pytest.mark.parametrize(("thinks", "passes"), [(WAIT_SECONDS - 1, 1), (WAIT_SECONDS, 2)])
+@pytest.mark.parametrize(
+    ("thinks", "passes"),
+    [
+        pytest.param(WAIT_SECONDS - 1, 1, id="a quick answer"),
+        pytest.param(WAIT_SECONDS, 2, id="an answer after a wait"),
+    ],
+)
 def test_predictions_and_readings_are_repeated_only_after_a_wait(responder, thinks, passes):
     cluster = WaitingCluster(responder, agrees=2, thinks=thinks)
     cluster.give_a_terminal()
-    responder.runbook(*prompt(cluster))
+    responder.runbook(*reach_prompt(cluster))
     for check in ("KubeletActive", "DiskSpace", "WayBack", "WhatIsLost"):
         assert sum(check in checks for checks in cluster.passes) == passes
 
@@ -251,7 +258,7 @@ def test_a_guard_that_reads_the_data_is_repeated_before_the_outage_if_the_files_
         cluster.failing_check = guard
 
     cluster.while_preparing(copy_files_in)
-    assert "it fails" in responder.runbook(*prompt(cluster), "--yes", code=3).stderr
+    assert "it fails" in responder.runbook(*reach_prompt(cluster), "--yes", code=3).stderr
     assert not cluster.history.outages
 
 
@@ -259,12 +266,21 @@ def test_a_guard_that_reads_the_data_is_repeated_before_the_outage_if_the_files_
 def test_each_guard_is_repeated_directly_before_the_outage_also_with_yes(responder, guard):
     cluster = WaitingCluster(responder)
     cluster.while_preparing(lambda: setattr(cluster, "failing_check", guard))
-    assert "it fails" in responder.runbook(*prompt(cluster), "--yes", code=3).stderr
+    assert "it fails" in responder.runbook(*reach_prompt(cluster), "--yes", code=3).stderr
     history = cluster.history
-    assert (history.was_refused, history.steps["RestoreAside"], history.outages) == (True, "UNDONE", [])
+    assert history.was_refused is True
+    assert history.steps["RestoreAside"] == "UNDONE"
+    assert history.outages == []
 
 
-@pytest.mark.parametrize(("check", "code"), [("Peers", 3), ("KubeletActive", 3), ("DiskSpace", 0)])
+@pytest.mark.parametrize(
+    ("check", "code"),
+    [
+        pytest.param("Peers", 3, id="the peers are checked again"),
+        pytest.param("KubeletActive", 3, id="the kubelet is checked again"),
+        pytest.param("DiskSpace", 0, id="the disk space is not"),
+    ],
+)
 def test_after_a_pause_only_the_room_for_the_preparation_is_not_checked_again(responder, check, code):
     cluster = WaitingCluster(responder)
     pause(cluster)
@@ -276,30 +292,39 @@ def test_after_a_pause_only_the_room_for_the_preparation_is_not_checked_again(re
 def test_a_guard_that_blocks_before_the_outage_of_a_rollback_leaves_the_run_as_it_was(responder):
     cluster = WaitingCluster(responder)
     responder.restore()
-    data = data_in_place(responder)
+    data = list_data_in_place(responder)
     prepare_for = EtcdOperation.prepare_for
 
-    def booting(operation, step):
+    def prepare_while_a_peer_boots(operation, step):
         if step.id() == "RestoreAside":
             cluster.failing_check = "Peers"
         prepare_for(operation, step)
 
-    responder.patch.setattr(EtcdOperation, "prepare_for", booting)
+    responder.patch.setattr(EtcdOperation, "prepare_for", prepare_while_a_peer_boots)
     assert "it fails" in responder.runbook(*ROLLBACK, "--yes", code=3).stderr
-    assert (cluster.history.status, len(cluster.history.outages), data_in_place(responder)) == ("complete", 1, data)
+    assert cluster.history.status == "complete"
+    assert len(cluster.history.outages) == 1
+    assert list_data_in_place(responder) == data
 
 
-@pytest.mark.parametrize(("was_damaged", "is_damaged"), [(True, False), (False, True), (True, True)])
+@pytest.mark.parametrize(
+    ("was_damaged", "is_damaged"),
+    [
+        pytest.param(True, False, id="it is repaired"),
+        pytest.param(False, True, id="it becomes damaged"),
+        pytest.param(True, True, id="it stays damaged"),
+    ],
+)
 def test_a_database_that_is_overwritten_in_place_needs_consent(responder, was_damaged, is_damaged):
     cluster = WaitingCluster(responder, serves=False, is_damaged=was_damaged, agrees=1)
     cluster.meanwhile = lambda: setattr(cluster, "is_damaged", is_damaged)
     cluster.give_a_terminal()
     has_changed = was_damaged != is_damaged
-    responder.runbook(*prompt(cluster), code=2 if has_changed else 0)
+    responder.runbook(*reach_prompt(cluster), code=2 if has_changed else 0)
     assert sum("WayBack" in checks for checks in cluster.passes) == 1 + has_changed
 
 
-@pytest.mark.parametrize("wait", [prompt, halt, rollback_prompt])
+@pytest.mark.parametrize("wait", [reach_prompt, halt, reach_rollback_prompt])
 def test_a_busy_cluster_causes_one_question(responder, wait):
     cluster = WaitingCluster(responder, agrees=9)
     command = wait(cluster)
@@ -307,20 +332,22 @@ def test_a_busy_cluster_causes_one_question(responder, wait):
     cluster.meanwhile = cluster.write
     cluster.give_a_terminal()
     responder.runbook(*command)
-    assert (len(cluster.prompts), len(all_runs())) == (1, 1)
+    assert len(cluster.prompts) == 1
+    assert len(all_runs()) == 1
     assert "between now and when the API stops" in " ".join(cluster.prompts[0].split())
-    assert wait is not prompt or sum("WhatIsLost" in checks for checks in cluster.passes) == 1
+    if wait is reach_prompt:
+        assert sum("WhatIsLost" in checks for checks in cluster.passes) == 1
 
 
 def test_a_port_that_is_taken_during_the_prompt_stops_the_run(responder):
     cluster = WaitingCluster(responder, serves=False, agrees=1)
     cluster.meanwhile = lambda: setattr(cluster, "failing_check", "Listeners")
     cluster.give_a_terminal()
-    responder.runbook(*prompt(cluster), code=3)
+    responder.runbook(*reach_prompt(cluster), code=3)
     assert not cluster.history.outages
 
 
-def approved_run(cluster):
+def approve_run(cluster):
     plan = str(cluster.responder.plan_path)
     return "run", plan, "--approve", cluster.responder.runbook("preview", plan).stdout.split()[-1]
 
@@ -328,11 +355,11 @@ def approved_run(cluster):
 @pytest.mark.parametrize(
     ("previewed", "now", "code"),
     [
-        ({"serves": False}, {}, 0),
-        ({"serves": False}, {"serves": True}, 2),
-        ({"serves": False, "directory": ""}, {}, 0),
-        ({"serves": False, "directory": ""}, {"directory": "2.2"}, 2),
-        ({}, {"serves": False}, 0),
+        pytest.param({"serves": False}, {}, 0, id="the cluster stays down"),
+        pytest.param({"serves": False}, {"serves": True}, 2, id="the cluster serves again"),
+        pytest.param({"serves": False, "directory": ""}, {}, 0, id="the data stays missing"),
+        pytest.param({"serves": False, "directory": ""}, {"directory": "2.2"}, 2, id="the data is put back"),
+        pytest.param({}, {"serves": False}, 0, id="the cluster goes down"),
     ],
 )
 def test_a_digest_records_that_the_preview_saw_no_cluster_or_no_data(responder, previewed, now, code):
@@ -363,20 +390,23 @@ def test_a_resume_that_is_declined_after_the_preparation_can_be_resumed(responde
     cluster.while_preparing(lambda: setattr(cluster, "serves", True))
     cluster.give_a_terminal()
     responder.runbook("resume", code=2)
-    assert (cluster.history.reason, cluster.history.in_outage) == (MORE_AT_STAKE, False)
+    assert cluster.history.reason == MORE_AT_STAKE
+    assert cluster.history.in_outage is False
     responder.runbook("resume", "--yes")
 
 
-@pytest.mark.parametrize("wait", [halt_under_the_lock, rollback_prompt, approved_run])
+@pytest.mark.parametrize("wait", [halt_under_the_lock, reach_rollback_prompt, approve_run])
 def test_a_script_halts_if_the_cluster_comes_back_during_the_preparation(responder, wait):
     cluster = WaitingCluster(responder, serves=False)
     command = wait(cluster)
     cluster.while_preparing(lambda: setattr(cluster, "serves", True))
-    data = data_in_place(responder)
+    data = list_data_in_place(responder)
     responder.runbook(*command, code=4)
-    assert (cluster.history.reason, cluster.history.in_outage, data_in_place(responder)) == (MORE_AT_STAKE, False, data)
+    assert cluster.history.reason == MORE_AT_STAKE
+    assert cluster.history.in_outage is False
+    assert list_data_in_place(responder) == data
     responder.runbook("resume", "--yes")
-    assert data_in_place(responder) != data
+    assert list_data_in_place(responder) != data
 
 
 def test_an_own_step_that_starts_the_cluster_during_the_preparation_runs_once(responder):
@@ -392,19 +422,28 @@ def test_an_own_step_that_starts_the_cluster_during_the_preparation_runs_once(re
 
     responder.patch.setattr(EtcdOperation, "run_local_command", start)
     cluster.give_a_terminal()
-    responder.runbook(*prompt(cluster))
-    assert (len(commands), len(cluster.prompts), len(all_runs())) == (1, 2, 1)
+    responder.runbook(*reach_prompt(cluster))
+    assert len(commands) == 1
+    assert len(cluster.prompts) == 2
+    assert len(all_runs()) == 1
     assert cluster.prompts[1].startswith("More is at stake")
 
 
-@pytest.mark.parametrize(("serves", "yes"), [(False, False), (False, True), (True, False)])
+@pytest.mark.parametrize(
+    ("serves", "yes"),
+    [
+        pytest.param(False, False, id="a dead cluster and a prompt"),
+        pytest.param(False, True, id="a dead cluster and --yes"),
+        pytest.param(True, False, id="a serving cluster and a prompt"),
+    ],
+)
 def test_the_last_look_is_one_pass_that_reads_no_data(responder, serves, yes):
     cluster = WaitingCluster(responder, serves=serves, agrees=1)
     if yes:
         responder.restore()
     else:
         cluster.give_a_terminal()
-        responder.runbook(*prompt(cluster))
+        responder.runbook(*reach_prompt(cluster))
     first, last = (checks for checks in cluster.passes if "Peers" in checks)
     assert {"WayBack", "WhatIsLost", "SnapshotWhole", "SnapshotContent"} <= first - last
 
@@ -414,26 +453,33 @@ def test_data_that_appears_after_the_second_question_still_needs_consent(respond
     changes = iter([cluster.write, lambda: setattr(cluster, "directory", "2.2")])
     cluster.meanwhile = lambda: next(changes)()
     cluster.give_a_terminal()
-    responder.runbook(*prompt(cluster), code=2)
+    responder.runbook(*reach_prompt(cluster), code=2)
     assert len(cluster.prompts) == 3
 
 
-@pytest.mark.parametrize(("wait", "check"), [(prompt, "Members"), (preparation, "OtherJobs")])
+@pytest.mark.parametrize(
+    ("wait", "check"),
+    [
+        pytest.param(reach_prompt, "Members", id="a change during the prompt"),
+        pytest.param(reach_preparation, "OtherJobs", id="a change during the preparation"),
+    ],
+)
 def test_the_checks_are_repeated_after_a_further_question(responder, wait, check):
     cluster = WaitingCluster(responder, serves=False, agrees=2)
 
-    def meanwhile():
+    def change_the_cluster():
         if len(cluster.prompts) == 2:
             cluster.failing_check = check
-        elif wait is prompt:
+        elif wait is reach_prompt:
             cluster.serves = True
 
-    cluster.meanwhile = meanwhile
+    cluster.meanwhile = change_the_cluster
     cluster.while_preparing(lambda: setattr(cluster, "serves", True))
     cluster.give_a_terminal()
-    data = data_in_place(responder)
+    data = list_data_in_place(responder)
     assert "it fails" in responder.runbook(*wait(cluster), code=3).stderr
-    assert (len(cluster.prompts), data_in_place(responder)) == (2, data)
+    assert len(cluster.prompts) == 2
+    assert list_data_in_place(responder) == data
 
 
 def test_an_answer_at_a_resume_is_remembered(responder):
@@ -448,13 +494,13 @@ def test_an_answer_at_a_resume_is_remembered(responder):
 
 def test_a_halted_rollback_needs_its_own_yes_for_a_cluster_that_serves_again(responder):
     cluster = WaitingCluster(responder, serves=False)
-    rollback_halt(cluster)
+    halt_rollback(cluster)
     cluster.serves = True
-    data = data_in_place(responder)
+    data = list_data_in_place(responder)
     responder.runbook(*ROLLBACK, code=4)
-    assert data_in_place(responder) == data
+    assert list_data_in_place(responder) == data
     responder.runbook(*ROLLBACK, "--yes")
-    assert data_in_place(responder) != data
+    assert list_data_in_place(responder) != data
 
 
 def test_an_api_that_returns_is_noticed_without_etcdctl(responder):
@@ -465,18 +511,21 @@ def test_an_api_that_returns_is_noticed_without_etcdctl(responder):
     assert cluster.history.reason == MORE_AT_STAKE
 
 
-@pytest.mark.parametrize("serves_again", [False, True])
+@pytest.mark.parametrize(
+    "serves_again",
+    [pytest.param(False, id="the cluster stays down"), pytest.param(True, id="the cluster serves again")],
+)
 def test_a_resume_that_repeats_the_first_checks_does_not_inherit_yes(responder, serves_again):
     cluster = WaitingCluster(responder, serves=False)
     carry_out = RunChecks.run_step
 
-    def interrupted(checking, step):
+    def run_and_interrupt(checking, step):
         carry_out(checking, step)
         raise KeyboardInterrupt
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(RunChecks, "run_step", interrupted)
-        responder.runbook(*prompt(cluster), "--yes", code=130)
+        patch.setattr(RunChecks, "run_step", run_and_interrupt)
+        responder.runbook(*reach_prompt(cluster), "--yes", code=130)
     cluster.serves = serves_again
     responder.runbook("resume", code=4 if serves_again else 0)
     assert cluster.history.may_have_served != serves_again
@@ -502,7 +551,9 @@ def test_an_outage_that_has_begun_is_not_held_up(responder):
     assert not cluster.prompts
 
 
-@pytest.mark.parametrize("comes_back", [False, True])
+@pytest.mark.parametrize(
+    "comes_back", [pytest.param(False, id="the data stays missing"), pytest.param(True, id="the data comes back")]
+)
 def test_the_result_offers_a_rollback_if_the_data_came_back(responder, comes_back):
     cluster = WaitingCluster(responder, serves=False, directory="")
     halt(cluster)
@@ -518,7 +569,7 @@ def test_the_guard_adds_one_pass_to_a_run_and_two_round_trips_more_to_a_rollback
     trips = []
     added = []
 
-    def counting(guard, step):
+    def reconsider_and_count(guard, step):
         before = len(trips)
         findings = reconsider(guard, step)
         added.extend([guard._active_run.history.in_outage] * (len(trips) - before))
@@ -526,7 +577,7 @@ def test_the_guard_adds_one_pass_to_a_run_and_two_round_trips_more_to_a_rollback
 
     monkeypatch.setattr(FakeHosts, "ask", lambda hosts, asks: trips.append(asks) or ask(hosts, asks))
     monkeypatch.setattr("runbook.operate.consent.checking.inspect", lambda *_: trips.append("checks") or [])
-    monkeypatch.setattr(Guard, "reconsider", counting)
+    monkeypatch.setattr(Guard, "reconsider", reconsider_and_count)
     responder.restore()
     assert added == [False]
     responder.runbook(*ROLLBACK)

@@ -28,9 +28,13 @@ TRIAGE_ON_M1 = triage_command(replace(plan(), snapshot=ON_M1))
 @pytest.mark.parametrize(
     ("silent", "commands"),
     [
-        ([], []),
-        (["m2"], [TRIAGE_ON_M1, "runbook run plan.yaml --without m2"]),
-        (["m1"], [TRIAGE_ON_M1, "$EDITOR plan.yaml", "runbook run plan.yaml --without m1"]),
+        pytest.param([], [], id="no node is silent"),
+        pytest.param(["m2"], [TRIAGE_ON_M1, "runbook run plan.yaml --without m2"], id="another node is silent"),
+        pytest.param(
+            ["m1"],
+            [TRIAGE_ON_M1, "$EDITOR plan.yaml", "runbook run plan.yaml --without m1"],
+            id="the node with the snapshot is silent",
+        ),
     ],
 )
 def test_the_advice_for_a_silent_minority_leaves_those_nodes_out(
