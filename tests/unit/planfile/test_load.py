@@ -96,27 +96,37 @@ def test_the_defaults_of_a_plan_are_those_of_the_dataclasses() -> None:
         snapshot=one.snapshot,
         nodes=(Node("m1", "cp1", ("https://10.0.1.10:2380",), ("https://10.0.1.10:2379",), ssh, Paths()),),
     )
-    assert (one.cluster, one.tools, one.timeouts, one.verify) == (Cluster(), Tools(), Timeouts(), Verify())
-    assert (one.snapshot.source, one.snapshot.path) == ("etcd.db", Path("/plans/etcd.db"))
-    assert (one.snapshot.sha256, one.snapshot.node, one.snapshot.allow_missing_trailer) == (None, None, False)
+    assert one.cluster == Cluster()
+    assert one.tools == Tools()
+    assert one.timeouts == Timeouts()
+    assert one.verify == Verify()
+    assert one.snapshot.source == "etcd.db"
+    assert one.snapshot.path == Path("/plans/etcd.db")
+    assert one.snapshot.sha256 is None
+    assert one.snapshot.node is None
+    assert one.snapshot.allow_missing_trailer is False
 
 
-def filled(part: dict[str, Any]) -> Any:
+def collect_defaults(part: dict[str, Any]) -> Any:
     """The defaults that the schema speaks of, put in full."""
     real = resolve_ref(part)
     if real.get("type") == "object":
         optional = set(real["properties"]) - set(real.get("required", ()))
-        return {key: filled(real["properties"][key]) for key in optional if key not in ("clientURLs", "freshHosts")}
+        return {
+            key: collect_defaults(real["properties"][key])
+            for key in optional
+            if key not in ("clientURLs", "freshHosts")
+        }
     return part.get("default", real.get("default"))
 
 
 def test_the_schema_s_defaults_are_the_program_s() -> None:
     spec = dict(resolve_ref(dict(schema()))["properties"]["spec"])
-    explicit = {key: value for key, value in filled(spec).items() if key not in ("snapshot", "nodes")}
+    explicit = {key: value for key, value in collect_defaults(spec).items() if key not in ("snapshot", "nodes")}
     assert explicit["timeouts"]["restore"] == "30m"
     data = yaml.safe_load(MINIMAL)
     data["metadata"]["ticket"] = ""
-    data["spec"]["snapshot"].update(filled({"$ref": "#/$defs/snapshot"}))
+    data["spec"]["snapshot"].update(collect_defaults({"$ref": "#/$defs/snapshot"}))
     data["spec"].update(explicit)
     assert plan(yaml.safe_dump(data)) == plan()
 
@@ -134,7 +144,7 @@ def test_the_schema_says_what_each_key_is() -> None:
 
 
 def test_the_schema_is_closed_and_its_formats_known() -> None:
-    def visit(part: Any) -> None:
+    def assert_closed_with_known_formats(part: Any) -> None:
         if isinstance(part, dict):
             if "properties" in part:
                 assert part["additionalProperties"] is False
@@ -142,12 +152,12 @@ def test_the_schema_is_closed_and_its_formats_known() -> None:
             if part.get("type") == "string":
                 assert part["format"] in FORMATS
             for below in part.values():
-                visit(below)
+                assert_closed_with_known_formats(below)
         elif isinstance(part, list):
             for below in part:
-                visit(below)
+                assert_closed_with_known_formats(below)
 
-    visit(dict(schema()))
+    assert_closed_with_known_formats(dict(schema()))
 
 
 def test_the_schema_comes_with_the_package() -> None:
@@ -189,8 +199,12 @@ spec:
     checks: [{name: answers, on: m3, run: "a\\n\\tb"}, {name: other, run: true, within: 5s}]
 """
     one = plan(text.replace("12345678$", "12345678" * 8))  # digits alone, and yet a text
-    assert (one.name, one.ticket, one.cluster.token, one.owner) == ("123", "no", "restore-$RUN", "etcd:0")
-    assert (one.snapshot.node, one.snapshot.path) == ("m2", Path("/opt/backup/etcd.db"))
+    assert one.name == "123"
+    assert one.ticket == "no"
+    assert one.cluster.token == "restore-$RUN"
+    assert one.owner == "etcd:0"
+    assert one.snapshot.node == "m2"
+    assert one.snapshot.path == Path("/opt/backup/etcd.db")
     assert one.snapshot.sha256 == "12345678" * 8
     m1, m2, m3 = one.nodes
     assert m1.client_urls == ("https://[fd00::1]:2379", "https://m1.internal:2379")
@@ -215,11 +229,15 @@ spec:
 @pytest.mark.parametrize(
     ("source", "path"),
     [
-        ("file:///srv/my%20backup.db", "/srv/my backup.db"),
-        ("/srv/etcd.db", "/srv/etcd.db"),
-        ("backups/etcd 2026-04-09T14:00.db", "/plans/backups/etcd 2026-04-09T14:00.db"),
-        ("./etcd.db", "/plans/etcd.db"),
-        ("~/etcd.db", str(Path.home() / "etcd.db")),
+        pytest.param("file:///srv/my%20backup.db", "/srv/my backup.db", id="a file URL"),
+        pytest.param("/srv/etcd.db", "/srv/etcd.db", id="an absolute path"),
+        pytest.param(
+            "backups/etcd 2026-04-09T14:00.db",
+            "/plans/backups/etcd 2026-04-09T14:00.db",
+            id="a relative path with a time",
+        ),
+        pytest.param("./etcd.db", "/plans/etcd.db", id="a leading dot"),
+        pytest.param("~/etcd.db", str(Path.home() / "etcd.db"), id="the home directory"),
     ],
 )
 def test_a_local_snapshot_source_becomes_a_path(source: str, path: str) -> None:
@@ -229,22 +247,28 @@ def test_a_local_snapshot_source_becomes_a_path(source: str, path: str) -> None:
 @pytest.mark.parametrize(
     ("source", "url"),
     [
-        ("s3://bucket/prod?latest=verified", "s3://bucket/prod"),
-        ("s3://bucket?at=2026-04-09T14:00:00+02:00", "s3://bucket"),
-        ("gs://bucket/etcd.db", "gs://bucket"),
-        ("az://container/prod/a.db.zst.age", "az://container/prod"),
-        ("file:///srv/my%20backups/?latest=verified", "file:///srv/my%20backups"),
-        ("file:///srv/a.db.age", "file:///srv"),
-        ("host://m1/opt/backup?latest=verified", "host://m1/opt/backup"),
-        ("host://m1/opt/backup/a.db.zst", "host://m1/opt/backup"),
+        pytest.param("s3://bucket/prod?latest=verified", "s3://bucket/prod", id="the latest in S3"),
+        pytest.param("s3://bucket?at=2026-04-09T14:00:00+02:00", "s3://bucket", id="a time in S3"),
+        pytest.param("gs://bucket/etcd.db", "gs://bucket", id="a file in Google's store"),
+        pytest.param("az://container/prod/a.db.zst.age", "az://container/prod", id="an encrypted file in Azure"),
+        pytest.param(
+            "file:///srv/my%20backups/?latest=verified", "file:///srv/my%20backups", id="the latest in a directory"
+        ),
+        pytest.param("file:///srv/a.db.age", "file:///srv", id="an encrypted local file"),
+        pytest.param("host://m1/opt/backup?latest=verified", "host://m1/opt/backup", id="the latest on a host"),
+        pytest.param("host://m1/opt/backup/a.db.zst", "host://m1/opt/backup", id="a compressed file on a host"),
     ],
 )
 def test_a_snapshot_in_a_store_has_no_path_before_it_is_fetched(source: str, url: str) -> None:
     """Of such a one no path is known before it is fetched, and no node holds a file that could be sent as it lies."""
     one = plan(with_spec(snapshot={"from": source, "identityFile": "keys.txt"})).snapshot
-    assert (one.store, one.node, one.name, one.is_fetched) == (StoreLocation(url), None, "", False)
+    assert one.store == StoreLocation(url)
+    assert one.node is None
+    assert one.name == ""
+    assert one.is_fetched is False
     assert not one.path.exists()
-    assert one.display_name == one.upload_source == source
+    assert one.display_name == source
+    assert one.upload_source == source
     assert one.identity_file == Path("/plans/keys.txt")
 
 
@@ -254,7 +278,15 @@ def test_the_endpoint_and_region_of_a_store_are_loaded() -> None:
     assert one.snapshot.store == StoreLocation("s3://bucket", "http://10.0.0.9:9000", "eu-1")
 
 
-@pytest.mark.parametrize("source", ["/srv/etcd.db", "file:///srv/etcd.db", "host://m1/srv/etcd.db", "a.db.zst.age"])
+@pytest.mark.parametrize(
+    "source",
+    [
+        pytest.param("/srv/etcd.db", id="a path"),
+        pytest.param("file:///srv/etcd.db", id="a file URL"),
+        pytest.param("host://m1/srv/etcd.db", id="a file on a host"),
+        pytest.param("a.db.zst.age", id="a path with an encrypted file's name"),
+    ],
+)
 def test_a_plain_snapshot_file_has_no_store(source: str) -> None:
     assert plan(with_spec(snapshot={"from": source})).snapshot.store is None
 
@@ -264,11 +296,9 @@ def test_fetching_the_snapshot_changes_neither_the_digest_nor_the_pinned_keys() 
     one = plan(with_spec(snapshot={"from": "s3://bucket/prod?latest=verified"}))
     mine = replace(one.snapshot, path=Path("/proc/1/fd/3"), name="a.db.zst")
     other = replace(one, snapshot=mine)
-    assert (mine.is_fetched, mine.display_name, mine.upload_source) == (
-        True,
-        "s3://bucket/prod/a.db.zst",
-        "/proc/1/fd/3",
-    )
+    assert mine.is_fetched is True
+    assert mine.display_name == "s3://bucket/prod/a.db.zst"
+    assert mine.upload_source == "/proc/1/fd/3"
     assert plan_digest(other) == plan_digest(one)
     assert pinned_differences(one, other) == []
     assert other.as_written() == one
@@ -302,31 +332,55 @@ THREE = [
 @pytest.mark.parametrize(
     ("change", "keys"),
     [
-        ({"ssh": {"user": "x"}, "timeouts": {"stop": "90s"}, "verify": {"pods": False, "secrets": ["a/b"]}}, []),
-        ({"nodes": [{**n, "host": f"10.0.0.{i}", "ssh": {"port": 2}} for i, n in enumerate(THREE)]}, []),
-        ({"workers": [{"host": "w1", "ssh": {"user": "y"}}]}, []),
-        ({"workers": []}, ["spec.workers"]),
-        ({"workers": ["w2"]}, ["spec.workers[0].host"]),
-        ({"snapshot": {"from": "host://m1/x.db"}}, ["spec.snapshot.from"]),
-        ({"snapshot": {"from": "etcd.db", "sha256": "0" * 64}}, ["spec.snapshot.sha256"]),
-        ({"snapshot": {"from": "etcd.db", "identityFile": "k"}}, []),
-        ({"snapshot": {"from": "s3://bucket/x.db"}}, ["spec.snapshot.from"]),
-        ({"cluster": {"bumpRevision": 7}}, ["spec.cluster.bumpRevision"]),
-        ({"nodes": THREE[:1]}, ["spec.nodes"]),
-        ({"nodes": [THREE[1], THREE[0], THREE[2]]}, None),
-        ({"nodes": [*THREE[:2], {**THREE[2], "peerURLs": ["https://a:2380"]}]},
-         ["spec.nodes[2].peerURLs", "spec.nodes[2].clientURLs"]),
-        ({"nodes": [*THREE[:2], {**THREE[2], "paths": {"dataDir": "/d"}}]}, ["spec.nodes[2].paths.dataDir"]),
-        ({"paths": {"walDir": "/wal", "etcdCA": "/ca"}}, ["spec.paths.walDir", "spec.paths.etcdCA"]),
-        ({"restore": {"owner": "a:b"}}, ["spec.restore.owner"]),
-        ({"tools": {"upload": "bin"}}, ["spec.tools.upload"]),
+        pytest.param(
+            {"ssh": {"user": "x"}, "timeouts": {"stop": "90s"}, "verify": {"pods": False, "secrets": ["a/b"]}},
+            [],
+            id="login, timeouts and verification",
+        ),
+        pytest.param(
+            {"nodes": [{**n, "host": f"10.0.0.{i}", "ssh": {"port": 2}} for i, n in enumerate(THREE)]},
+            [],
+            id="the nodes' addresses and ports",
+        ),
+        pytest.param({"workers": [{"host": "w1", "ssh": {"user": "y"}}]}, [], id="a worker's login"),
+        pytest.param({"workers": []}, ["spec.workers"], id="a worker is removed"),
+        pytest.param({"workers": ["w2"]}, ["spec.workers[0].host"], id="another worker"),
+        pytest.param({"snapshot": {"from": "host://m1/x.db"}}, ["spec.snapshot.from"], id="a snapshot on a host"),
+        pytest.param(
+            {"snapshot": {"from": "etcd.db", "sha256": "0" * 64}}, ["spec.snapshot.sha256"], id="a checksum is added"
+        ),
+        pytest.param({"snapshot": {"from": "etcd.db", "identityFile": "k"}}, [], id="the decryption key"),
+        pytest.param({"snapshot": {"from": "s3://bucket/x.db"}}, ["spec.snapshot.from"], id="a snapshot in a store"),
+        pytest.param({"cluster": {"bumpRevision": 7}}, ["spec.cluster.bumpRevision"], id="the revision bump"),
+        pytest.param({"nodes": THREE[:1]}, ["spec.nodes"], id="nodes are removed"),
+        pytest.param({"nodes": [THREE[1], THREE[0], THREE[2]]}, None, id="the order of the nodes"),
+        pytest.param(
+            {"nodes": [*THREE[:2], {**THREE[2], "peerURLs": ["https://a:2380"]}]},
+            ["spec.nodes[2].peerURLs", "spec.nodes[2].clientURLs"],
+            id="a peer URL",
+        ),
+        pytest.param(
+            {"nodes": [*THREE[:2], {**THREE[2], "paths": {"dataDir": "/d"}}]},
+            ["spec.nodes[2].paths.dataDir"],
+            id="one node's data directory",
+        ),
+        pytest.param(
+            {"paths": {"walDir": "/wal", "etcdCA": "/ca"}},
+            ["spec.paths.walDir", "spec.paths.etcdCA"],
+            id="the common paths",
+        ),
+        pytest.param({"restore": {"owner": "a:b"}}, ["spec.restore.owner"], id="the owner"),
+        pytest.param({"tools": {"upload": "bin"}}, ["spec.tools.upload"], id="uploaded tools"),
     ],
-)  # fmt: skip
+)
 def test_changes_to_pinned_keys_are_detected(change: dict[str, Any], keys: list[str] | None) -> None:
     before: dict[str, Any] = {"nodes": THREE, "workers": ["w1"]}
     old, new = plan(with_spec(**before)), plan(with_spec(**{**before, **change}))
     found = pinned_differences(old, new)
-    assert (found == keys) if keys is not None else found
+    if keys is None:
+        assert found
+    else:
+        assert found == keys
 
 
 def test_how_a_store_is_reached_may_change_during_a_run_but_not_which_one_it_is() -> None:
@@ -395,5 +449,6 @@ def test_a_transport_changes_the_digest_only_where_it_is_set() -> None:
         for more in ("", ", transport: auto", ", transport: openssh")
     )
     assert plan_digest(plain) == plan_digest(auto)
-    assert (ssh.workers[0].ssh.transport, ssh.pinned()) == ("openssh", plain.pinned())
+    assert ssh.workers[0].ssh.transport == "openssh"
+    assert ssh.pinned() == plain.pinned()
     assert plan_digest(ssh) != plan_digest(plain)

@@ -50,7 +50,7 @@ FILE = Path("/plans/p.yaml")
 HA = (ROOT / "plans" / "ha.yaml").read_text()
 
 
-def problems(data: bytes) -> tuple[Problem, ...]:
+def require_plan_or_problems(data: bytes) -> tuple[Problem, ...]:
     """All that is said of a file; none where it is a plan. Whatever else happens fails the test."""
     refused: PlanErrors | None = None
     try:
@@ -65,7 +65,7 @@ def problems(data: bytes) -> tuple[Problem, ...]:
     return (*refused.problems, *refused.warnings)
 
 
-def placed(text: str, found: tuple[Problem, ...]) -> None:
+def assert_problems_are_placed(text: str, found: tuple[Problem, ...]) -> None:
     """Each problem stands at a place that the file has."""
     lines = re.split(r"\r\n|[\n\r\x85\u2028\u2029]", text)
     for problem in found:
@@ -91,7 +91,7 @@ trees = st.recursive(
 @settings(max_examples=examples(200), deadline=None)
 def test_no_yaml_tree_crashes_the_loader(tree: Any) -> None:
     text = yaml.safe_dump(tree, allow_unicode=True)
-    placed(text, problems(text.encode()))
+    assert_problems_are_placed(text, require_plan_or_problems(text.encode()))
 
 
 @given(st.data())
@@ -109,26 +109,26 @@ def test_no_value_at_any_key_crashes_the_loader(data: st.DataObject) -> None:
                 break
             at = at[step]
     text = yaml.safe_dump(plan, allow_unicode=True)
-    placed(text, problems(text.encode()))
+    assert_problems_are_placed(text, require_plan_or_problems(text.encode()))
 
 
 @given(st.binary(max_size=300))
 def test_no_bytes_crash_the_loader(data: bytes) -> None:
-    problems(data)
+    require_plan_or_problems(data)
 
 
 @given(st.text(alphabet=st.sampled_from("ab:-? \n\t[]{}&*!|>'\"%@`#,<~0.\ufeff\u2028é"), max_size=60))
 @settings(max_examples=examples(400), deadline=None)
 @example("---")
 def test_no_text_crashes_the_loader(text: str) -> None:
-    placed(text.removeprefix("\ufeff"), problems(text.encode()))
+    assert_problems_are_placed(text.removeprefix("\ufeff"), require_plan_or_problems(text.encode()))
 
 
 @given(st.integers(0, len(HA.encode())), st.integers(0, 20), st.binary(max_size=6))
 @settings(max_examples=examples(300), deadline=None)
 def test_no_edit_of_a_valid_plan_crashes_the_loader(at: int, drop: int, put: bytes) -> None:
     raw = HA.encode()
-    problems(raw[:at] + put + raw[at + drop :])
+    require_plan_or_problems(raw[:at] + put + raw[at + drop :])
 
 
 # --- good plans, there and back ---------------------------------------------------------------------------------
@@ -207,10 +207,10 @@ def plans(draw: st.DrawFn) -> Plan:
     )  # fmt: skip
 
 
-def as_file(plan: Plan) -> str:
+def format_plan(plan: Plan) -> str:
     """The plan as YAML; durations in Go's syntax, absent things as ""."""
 
-    def value(field: str, v: Any) -> Any:
+    def convert(field: str, v: Any) -> Any:
         if isinstance(v, float):
             return format_duration(v)
         if isinstance(v, Path):
@@ -218,10 +218,10 @@ def as_file(plan: Plan) -> str:
         if v is None:
             return ""
         if is_dataclass(v):
-            return {k: value(k, x) for k, x in values_by_key(v).items()}
-        return [value(field, x) for x in v] if isinstance(v, (tuple, list)) else v
+            return {k: convert(k, x) for k, x in values_by_key(v).items()}
+        return [convert(field, x) for x in v] if isinstance(v, (tuple, list)) else v
 
-    plain = value("", plan)
+    plain = convert("", plan)
     spec = {key: plain[key] for key in ("cluster", "nodes", "workers", "tools", "timeouts", "verify", "notify")}
     runtime = (
         "path",
@@ -241,7 +241,7 @@ def as_file(plan: Plan) -> str:
     place = spec["snapshot"].pop("store") or {}
     spec["snapshot"]["store"] = {k: v for k, v in place.items() if k in ("endpoint", "region")}
     spec["restore"] = {"owner": plain["owner"]}
-    spec["paths"] = value("", plan.nodes[0].paths)
+    spec["paths"] = convert("", plan.nodes[0].paths)
     spec["workers"] = [{k: v for k, v in w.items() if k != "paths"} for w in spec["workers"]]
     metadata = {"name": plan.name, "ticket": plan.ticket}
     return yaml.safe_dump(
@@ -253,19 +253,19 @@ def as_file(plan: Plan) -> str:
 @settings(max_examples=examples(150), deadline=None)
 @pytest.mark.slow
 def test_a_valid_plan_survives_being_written_and_read(plan: Plan) -> None:
-    text = as_file(plan)
-    assert not [p for p in problems(text.encode()) if not p.warning]
+    text = format_plan(plan)
+    assert not [p for p in require_plan_or_problems(text.encode()) if not p.warning]
     back, warnings = read(text.encode(), FILE)
     assert back == plan
     assert plan_digest(back) == plan_digest(plan)
     assert pinned_differences(plan, back) == []
-    placed(text, warnings)
+    assert_problems_are_placed(text, warnings)
 
 
 # --- typos ------------------------------------------------------------------------------------------------------
 
 
-def key_spots() -> list[tuple[str, int, int]]:
+def list_key_spots() -> list[tuple[str, int, int]]:
     """Every key of the full example, with its begin and end in the text."""
     found = []
 
@@ -282,7 +282,7 @@ def key_spots() -> list[tuple[str, int, int]]:
     return found
 
 
-@given(st.sampled_from(key_spots()), st.data())
+@given(st.sampled_from(list_key_spots()), st.data())
 @settings(max_examples=examples(400), deadline=None)
 def test_every_typo_in_a_key_is_found_and_a_key_suggested(spot: tuple[str, int, int], data: st.DataObject) -> None:
     key, start, end = spot
@@ -300,9 +300,9 @@ def test_every_typo_in_a_key_is_found_and_a_key_suggested(spot: tuple[str, int, 
     text = HA[:start] + f"{typo!r}".replace("'", '"') + HA[end:]
     line, column = HA.count("\n", 0, start) + 1, start - HA.rfind("\n", 0, start)
     if typo in KEYS:  # it became another key that is known, perhaps here
-        assert problems(text.encode())
+        assert require_plan_or_problems(text.encode())
         return
-    there = [p for p in problems(text.encode()) if (p.line, p.column) == (line, column)]
+    there = [p for p in require_plan_or_problems(text.encode()) if (p.line, p.column) == (line, column)]
     [told] = [p for p in there if p.path.rpartition(".")[2] == typo]
     meant = told.message.rpartition(" ")[2]
     assert meant in {f"{known}?" for known in KEYS}
@@ -334,9 +334,19 @@ def test_durations_add_up(h: int, m: int, s: int, ms: int) -> None:
 
 @pytest.mark.parametrize(
     ("text", "seconds"),
-    [("90s", 90), ("1h30m", 5400), ("1.5h", 5400), ("500ms", 0.5), (".5s", 0.5), ("1.s", 1), ("3us", 3e-6),
-     ("3µs", 3e-6), ("24h", 86400), ("1ns", 1e-9)],
-)  # fmt: skip
+    [
+        pytest.param("90s", 90, id="seconds"),
+        pytest.param("1h30m", 5400, id="two units"),
+        pytest.param("1.5h", 5400, id="a fraction"),
+        pytest.param("500ms", 0.5, id="milliseconds"),
+        pytest.param(".5s", 0.5, id="no digit before the point"),
+        pytest.param("1.s", 1, id="no digit after the point"),
+        pytest.param("3us", 3e-6, id="microseconds in ASCII"),
+        pytest.param("3µs", 3e-6, id="microseconds with the micro sign"),
+        pytest.param("24h", 86400, id="the longest"),
+        pytest.param("1ns", 1e-9, id="the shortest"),
+    ],
+)
 def test_durations_are_parsed_as_in_go(text: str, seconds: float) -> None:
     assert parse_duration(text) == seconds
 
@@ -409,7 +419,7 @@ def test_every_format_has_its_safe_form() -> None:
     assert set(FORMATS) == set(SAFE) | FREE
 
 
-def changed(good):
+def generate_variants(good):
     """Yield the text with each dangerous piece at each place: added, and in place of one or two characters."""
     for at, piece, drop in itertools.product(range(len(good) + 1), ODD, range(3)):
         yield good[:at] + piece + good[at + drop :]
@@ -420,7 +430,7 @@ def test_every_accepted_value_is_safe_in_a_command_line(name: str) -> None:
     fault = FORMATS[name].check
     own = [good for good in GOOD if not fault(good)]
     assert own, f"GOOD needs a value of the format {name}"
-    for text in {text for good in own for text in changed(good)}:
+    for text in {text for good in own for text in generate_variants(good)}:
         if not fault(text):
             text = {"secret": secret_path, "rbac": rbac_path}.get(name, str)(text)  # as the plan is built
             assert re.fullmatch(SAFE[name], text, re.ASCII), text

@@ -19,23 +19,53 @@ from tests.support.repair_plans import plan, text
 @pytest.mark.parametrize(
     ("entries", "line", "where", "said"),
     [
-        ("replace: m9", 6, "spec.repair[0].replace", "m1, m2, m3"),
-        ("replce: m1", 6, "spec.repair[0].replce", "did you mean replace?"),
-        ("restart: m1, replace: m2", 6, "spec.repair[0]", "exactly one"),
-        ("compactTo: 5", 6, "spec.repair[0]", "exactly one"),
-        ("clearAlarm: nospace", 6, "spec.repair[0].clearAlarm", "NOSPACE"),
-        ("restart: m1, compactTo: 5", 6, "spec.repair[0].compactTo", "clearAlarm"),
-        ("remove: 'a;reboot'", 6, "spec.repair[0].remove", "allowed"),
-        ("replace: m1, thenStart: [m1]", 6, "spec.repair[0].thenStart", "other nodes"),
-        ("replace: m1; replace: m1", 7, "spec.repair[1].replace", "twice"),
-        ("remove: m1; restart: m1", 7, "spec.repair[1].restart", "not a member"),
-        ("replace: m1; add: m1", 7, "spec.repair[1].add", "a member"),
-        ("remove: m1; remove: m2; remove: m3", 8, "spec.repair[2].remove", "another working member"),
-        ("restart: m2; fence: m1", 7, "spec.repair[1].fence", "first"),
-        ("fence: m1; restart: m1", 7, "spec.repair[1].restart", "fences"),
-        ("fence: m1; replace: m2, thenStart: [m1]", 7, "spec.repair[1].replace", "fences"),
-        ("fence: m1; fence: m2; replace: m3", 8, "spec.repair[2].replace", "another working member"),
-        ("restart: m1, manifestFrom: ../etcd.yaml", 6, "spec.repair[0].manifestFrom", "absolute"),
+        pytest.param("replace: m9", 6, "spec.repair[0].replace", "m1, m2, m3", id="an unknown node"),
+        pytest.param("replce: m1", 6, "spec.repair[0].replce", "did you mean replace?", id="a misspelt verb"),
+        pytest.param("restart: m1, replace: m2", 6, "spec.repair[0]", "exactly one", id="two verbs"),
+        pytest.param("compactTo: 5", 6, "spec.repair[0]", "exactly one", id="no verb"),
+        pytest.param("clearAlarm: nospace", 6, "spec.repair[0].clearAlarm", "NOSPACE", id="an alarm in lower case"),
+        pytest.param(
+            "restart: m1, compactTo: 5", 6, "spec.repair[0].compactTo", "clearAlarm", id="an option of another verb"
+        ),
+        pytest.param("remove: 'a;reboot'", 6, "spec.repair[0].remove", "allowed", id="shell syntax in a name"),
+        pytest.param(
+            "replace: m1, thenStart: [m1]", 6, "spec.repair[0].thenStart", "other nodes", id="a node starts itself"
+        ),
+        pytest.param("replace: m1; replace: m1", 7, "spec.repair[1].replace", "twice", id="a node is replaced twice"),
+        pytest.param(
+            "remove: m1; restart: m1", 7, "spec.repair[1].restart", "not a member", id="a removed member is restarted"
+        ),
+        pytest.param("replace: m1; add: m1", 7, "spec.repair[1].add", "a member", id="an existing member is added"),
+        pytest.param(
+            "remove: m1; remove: m2; remove: m3",
+            8,
+            "spec.repair[2].remove",
+            "another working member",
+            id="every member is removed",
+        ),
+        pytest.param("restart: m2; fence: m1", 7, "spec.repair[1].fence", "first", id="a fence comes too late"),
+        pytest.param("fence: m1; restart: m1", 7, "spec.repair[1].restart", "fences", id="a fenced node is restarted"),
+        pytest.param(
+            "fence: m1; replace: m2, thenStart: [m1]",
+            7,
+            "spec.repair[1].replace",
+            "fences",
+            id="a fenced node is started afterwards",
+        ),
+        pytest.param(
+            "fence: m1; fence: m2; replace: m3",
+            8,
+            "spec.repair[2].replace",
+            "another working member",
+            id="all other members are fenced",
+        ),
+        pytest.param(
+            "restart: m1, manifestFrom: ../etcd.yaml",
+            6,
+            "spec.repair[0].manifestFrom",
+            "absolute",
+            id="a relative manifest path",
+        ),
     ],
 )
 def test_one_mistake_is_one_error(entries: str, line: int, where: str, said: str, tmp_path: Path) -> None:
@@ -46,7 +76,14 @@ def test_one_mistake_is_one_error(entries: str, line: int, where: str, said: str
     assert said in str(problem)
 
 
-@pytest.mark.parametrize("member", ["8e9e05c52164694d", "0123456789012345", "1e10"])
+@pytest.mark.parametrize(
+    "member",
+    [
+        pytest.param("8e9e05c52164694d", id="hexadecimal"),
+        pytest.param("0123456789012345", id="digits with a leading zero"),
+        pytest.param("1e10", id="like a number with an exponent"),
+    ],
+)
 def test_an_id_stays_text(member: str) -> None:
     assert plan(f"remove: {member}").repair[0].target == member
 
@@ -59,8 +96,10 @@ def test_a_command_that_needs_a_snapshot_refuses_a_repair() -> None:
 @pytest.mark.parametrize(
     ("entry", "key", "back"),
     [
-        ("replace: m1, discardWrites: true", "discardWrites", "discardWrites"),
-        ("reissueCertificates: m1", "reissueCertificates", "replace"),
+        pytest.param(
+            "replace: m1, discardWrites: true", "discardWrites", "discardWrites", id="the consent to lose writes"
+        ),
+        pytest.param("reissueCertificates: m1", "reissueCertificates", "replace", id="the verb"),
     ],
 )
 def test_a_resume_may_not_change_a_verb_or_the_consent_to_lose_writes(entry: str, key: str, back: str) -> None:

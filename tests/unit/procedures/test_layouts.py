@@ -27,7 +27,7 @@ APART = plan(apis=1)
 TARGETS = [Target(APART, RUN_INPUTS, node) for node in APART.nodes]
 
 
-def words(step: Step, target: Target) -> list[str]:
+def list_words(step: Step, target: Target) -> list[str]:
     asked = [
         q.command
         for probe in (step.ready(target), step.done(target), step.undone(target), step.probe_failure_clue(target))
@@ -46,15 +46,16 @@ def test_each_step_acts_on_the_hosts_of_its_service_and_all_hosts_are_locked() -
     assert {hosts[step] for step in ("RestoreAside", "StopEtcd", "SwapData", "StartEtcd")} == {"m1 m2 m3"}
     assert {hosts[step] for step in ("StopApiServers", "StartApiServers", "StartControllers")} == {"a1"}
     assert {hosts[step] for step in ("LockHosts", "SaveManifests")} == {"m1 m2 m3 a1"}
-    assert (APART.members, APART.api_hosts) == (APART.nodes[:3], APART.nodes[3:])
+    assert APART.members == APART.nodes[:3]
+    assert APART.api_hosts == APART.nodes[3:]
     assert APART.initial_cluster == plan().initial_cluster
 
 
 def test_a_host_saves_and_stops_only_its_own_services() -> None:
     member, api = TARGETS[0], TARGETS[3]
-    assert [w for w in words(RESTORE.step("SaveManifests"), member) if w.startswith("kube-")] == []
-    assert [w for w in words(RESTORE.step("StopEtcd"), member) if w.startswith("kube-")] == []
-    assert "etcd.yaml" not in words(RESTORE.step("SaveManifests"), api)
+    assert [w for w in list_words(RESTORE.step("SaveManifests"), member) if w.startswith("kube-")] == []
+    assert [w for w in list_words(RESTORE.step("StopEtcd"), member) if w.startswith("kube-")] == []
+    assert "etcd.yaml" not in list_words(RESTORE.step("SaveManifests"), api)
 
 
 def test_a_check_asks_etcd_only_on_a_member_and_the_api_only_on_its_host() -> None:
@@ -68,7 +69,14 @@ def test_a_check_asks_etcd_only_on_a_member_and_the_api_only_on_its_host() -> No
     assert not wrong
 
 
-@pytest.mark.parametrize("entries", ["", "restart: m1; renewCertificates: m1; replace: m2", "remove: m3"])
+@pytest.mark.parametrize(
+    "entries",
+    [
+        pytest.param("", id="a restore"),
+        pytest.param("restart: m1; renewCertificates: m1; replace: m2", id="a restart, a renewal and a replacement"),
+        pytest.param("remove: m3", id="a removal"),
+    ],
+)
 def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch: pytest.MonkeyPatch) -> None:
     other, command = mock.create_autospec(EditingSupervisor, instance=True), Command(("other",))
     for name in EditingSupervisor.__abstractmethods__:
@@ -81,7 +89,7 @@ def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch
     made = repair_plans.plan(entries) if entries else plan()
     targets = [Target(made, RUN_INPUTS, node) for node in made.nodes]
     steps = [step for step in procedure_for_plan(made).steps if not isinstance(step, CheckStep)]
-    sent = {word for step in steps for target in step.select_targets(targets, ()) for word in words(step, target)}
+    sent = {word for step in steps for target in step.select_targets(targets, ()) for word in list_words(step, target)}
     assert "other" in sent
     # etcdctl may come from etcd's image, whatever runs the services.
     # Issuing the files of a blank host is kubeadm's work.
@@ -96,7 +104,10 @@ def test_a_restore_of_units_handles_no_pod_and_has_the_same_steps() -> None:
     assert [step.id() for step in procedure.steps] == [step.id() for step in with_edit_steps(RESTORE).steps]
     assert procedure_of_run({"procedure": procedure.name, "protects": True}) is procedure
     sent = {
-        word for step in procedure.steps for target in step.select_targets(targets, ()) for word in words(step, target)
+        word
+        for step in procedure.steps
+        for target in step.select_targets(targets, ())
+        for word in list_words(step, target)
     }
     assert "/etc/kubernetes/manifests" not in sent
     assert not [word for word in sent if word.endswith(".yaml") and not word.endswith("plan.yaml")]
@@ -105,11 +116,11 @@ def test_a_restore_of_units_handles_no_pod_and_has_the_same_steps() -> None:
 @pytest.mark.parametrize(
     ("stop", "state", "unit", "refused"),
     [
-        (StepState.UNKNOWN, "halted", "etcd.service", True),
-        (StepState.PENDING, "halted", "etcd.service", True),
-        (StepState.DONE, "halted", "etcd.service", False),
-        (StepState.UNDOING, "stuck", "etcd.service", False),
-        (StepState.UNKNOWN, "halted", "", False),
+        pytest.param(StepState.UNKNOWN, "halted", "etcd.service", True, id="the result of the stop is unknown"),
+        pytest.param(StepState.PENDING, "halted", "etcd.service", True, id="the stop has not begun"),
+        pytest.param(StepState.DONE, "halted", "etcd.service", False, id="the stop is done"),
+        pytest.param(StepState.UNDOING, "stuck", "etcd.service", False, id="a rollback is stuck"),
+        pytest.param(StepState.UNKNOWN, "halted", "", False, id="etcd is stacked"),
     ],
 )
 def test_a_resume_leaves_out_no_api_server_that_uses_the_other_members(stop, state, unit, refused) -> None:

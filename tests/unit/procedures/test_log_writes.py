@@ -75,4 +75,5 @@ def test_another_log_with_the_same_names_counts_whole(tmp_path, log):
 
 
 def test_a_member_without_data_has_no_position_and_no_write(tmp_path):
-    assert ask(scripts.LOG_POSITION, tmp_path / "gone") == ask(scripts.LOG_WRITES, tmp_path / "gone", ANY_OBJECT) == []
+    assert ask(scripts.LOG_POSITION, tmp_path / "gone") == []
+    assert ask(scripts.LOG_WRITES, tmp_path / "gone", ANY_OBJECT) == []

@@ -22,7 +22,7 @@ def responder(tmp_path, monkeypatch):
     return responder
 
 
-def told(responder, *words):
+def run_for_build_events(responder, *words):
     events = map(json.loads, responder.runbook(*words, "--output", "json").stdout.splitlines())
     return [event for event in events if event["event"] == "build"]
 
@@ -32,8 +32,8 @@ def test_the_same_steps_are_continued_without_a_word_also_by_another_user_with_o
     responder.patch.setenv("HOME", str(responder.home / "another user"))
     settings = responder.home / "settings.yaml"
     settings.write_text(responder.plan_path.read_text() + "  timeouts: {stop: 200s}\n")
-    assert told(responder, "resume", "--plan", str(settings)) == []
-    assert told(responder, "finish", "--yes") == []
+    assert run_for_build_events(responder, "resume", "--plan", str(settings)) == []
+    assert run_for_build_events(responder, "finish", "--yes") == []
     assert not json.loads(responder.runbook("status", "--output", "json").stdout)["other_steps"]
 
 
