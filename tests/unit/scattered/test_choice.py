@@ -23,13 +23,13 @@ def triage(tmp_path_factory):
         yield made
 
 
-def judged(triage, *placed):
+def require_faultless_judgement(triage, *placed):
     judgement, text = triage.judged(Scene({one.path: one for one in placed}), searches=False)
     assert not judgement.faults(), text
     return judgement
 
 
-def store(triage, *histories):
+def place_store(triage, *histories):
     for file, state in triage.pool.shipped.items():
         if state.history in histories:
             kind = {".age": "base", ".log": "log", ".json": "metadata"}[file.suffix]
@@ -49,18 +49,22 @@ def test_less_evidence_never_gives_a_more_reassuring_answer(triage):
 
 
 @pytest.mark.parametrize(
-    ("history", "path", "kind"), [("foreign", f"{DATA}.old", "set-aside"), ("empty", DATA, "member")]
+    ("history", "path", "kind"),
+    [
+        pytest.param("foreign", f"{DATA}.old", "set-aside", id="another cluster's data is set aside"),
+        pytest.param("empty", DATA, "member", id="an empty cluster is in place"),
+    ],
 )
 def test_a_later_disk_of_another_cluster_does_not_beat_data_that_was_set_aside(triage, history, path, kind):
     *_, other = (one for one in triage.pool.states[history] if one.has_disks)
     ours = Placed(f"m1/{DATA}.bak", "set-aside", triage.pool.states["first"][-1])
-    assert judged(triage, ours, Placed(f"m1/{path}", kind, other)).chosen == ours
+    assert require_faultless_judgement(triage, ours, Placed(f"m1/{path}", kind, other)).chosen == ours
 
 
 def test_a_backup_that_cannot_be_decrypted_does_not_vouch_for_an_empty_cluster(triage):
     *_, empty = (one for one in triage.pool.states["empty"] if one.has_disks)
     aside = Placed(f"m1/{DATA}.bak", "set-aside", triage.pool.states["first"][2])
-    placed = (aside, Placed(f"m1/{DATA}", "member", empty), *store(triage, "first"))
+    placed = (aside, Placed(f"m1/{DATA}", "member", empty), *place_store(triage, "first"))
     judgement, text = triage.judged(Scene({one.path: one for one in placed}, has_key=False), searches=False)
     assert judgement.chosen.state == triage.pool.states["first"][-1], text
 
@@ -86,25 +90,28 @@ def test_a_named_source_in_any_form_beats_the_copy_from_an_upgrade(triage, form)
 
 @pytest.mark.parametrize("restored", ["bumped", "unbumped"])
 def test_the_shipped_log_from_before_a_restore_is_named_as_older(triage, restored):
-    judgement, states = judged(triage, *store(triage, "first", restored)), triage.pool.states
-    assert (judgement.chosen.state, judgement.older[0].state) == (states[restored][-1], states["first"][-1])
+    judgement = require_faultless_judgement(triage, *place_store(triage, "first", restored))
+    states = triage.pool.states
+    assert judgement.chosen.state == states[restored][-1]
+    assert judgement.older[0].state == states["first"][-1]
 
 
 def test_a_shipped_log_at_a_higher_revision_does_not_hide_another_history(triage):
     state = triage.pool.states["first"][-1]
     before = Placed("m2/backup/etcd.db", "file", state, state.at)
-    assert judged(triage, before, *store(triage, "unbumped")).older == (before,)
+    assert require_faultless_judgement(triage, before, *place_store(triage, "unbumped")).older == (before,)
 
 
 def test_a_plan_can_name_the_log_of_revisions_that_were_used_twice(triage, tmp_path):
-    for one in store(triage, "first", "unbumped"):
+    for one in place_store(triage, "first", "unbumped"):
         one.write(tmp_path)
-    *_, base = (one for one in store(triage, "first") if one.kind == "base")
+    *_, base = (one for one in place_store(triage, "first") if one.kind == "base")
     site, last = FollowedStore(tmp_path, ()), triage.pool.states["first"][-1]
     site.shelf, site.keys = FilledStore(tmp_path / "m1/backup"), {"identityFile": str(triage.pool.key)}
     with local_snapshot(site.plan(f"latest&name={base.origin.name}&until={last.revision}"), "again", None) as plan:
         built = content.read(plan.snapshot.path)
-    assert (built.revision, built.renewed) == (last.revision, last.at)
+    assert built.revision == last.revision
+    assert built.renewed == last.at
 
 
 def test_no_snapshot_seems_to_continue_one_that_has_not_led_to_it(triage):
@@ -122,7 +129,7 @@ def test_a_packed_backup_in_a_dated_folder_raises_no_doubt(triage):
     assert not triage.judged(scatter(triage.pool, 970), searches=False)[0].faults()
 
 
-def backup(triage, history):
+def place_backup(triage, history):
     state = triage.pool.states[history][-1]
     return Placed(f"m1/backup/{history}/etcd.db", "file", state, state.at)
 
@@ -130,20 +137,21 @@ def backup(triage, history):
 @pytest.mark.parametrize("clone", pool.CLONES)
 @pytest.mark.parametrize("kind", ["member", "file"])
 def test_a_clone_does_not_beat_the_original(triage, clone, kind):
-    original = backup(triage, "first")
+    original = place_backup(triage, "first")
     if kind == "member":
         original = Placed(f"m3/{DATA}", kind, original.state)
-    assert judged(triage, original, backup(triage, clone)).chosen == original
+    assert require_faultless_judgement(triage, original, place_backup(triage, clone)).chosen == original
 
 
 @pytest.mark.parametrize("history", ["first", "new-ca", "bumped", "unbumped", "rolled-back"])
 def test_a_later_backup_beats_a_stale_survivor(triage, history):
     stale = Placed(f"m3/{DATA}", "member", triage.pool.states["first"][11])
-    later = backup(triage, history)
-    assert judged(triage, stale, later).chosen == later
+    later = place_backup(triage, history)
+    assert require_faultless_judgement(triage, stale, later).chosen == later
 
 
 def test_between_a_rebuilt_cluster_and_the_former_one_a_person_chooses(triage):
-    files = [backup(triage, "rebuilt"), backup(triage, "first")]
-    judgement = judged(triage, *files)
-    assert (judgement.asks, judgement.newer) == (True, files)
+    files = [place_backup(triage, "rebuilt"), place_backup(triage, "first")]
+    judgement = require_faultless_judgement(triage, *files)
+    assert judgement.asks is True
+    assert judgement.newer == files

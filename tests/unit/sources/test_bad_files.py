@@ -45,7 +45,7 @@ BODY = keyspace(HISTORY)
 GOOD = snapshot(BODY)
 
 
-def changed(data, at):
+def flip_bits(data, at):
     return data[:at] + bytes([data[at] ^ 0x18]) + data[at + 1 :]
 
 
@@ -60,8 +60,8 @@ class Bad(NamedTuple):
 BAD = {
     "empty": Bad(b"", Use.READ, "is empty"),
     "truncated": Bad(GOOD[:-5000], Use.READ, "truncated"),
-    "trailer": Bad(changed(GOOD, len(GOOD) - 1), Use.READ, "wrong checksum"),
-    "bad-page": Bad(snapshot(changed(BODY, BODY.index(KEY) - 2)), Use.READ, "no valid key"),
+    "trailer": Bad(flip_bits(GOOD, len(GOOD) - 1), Use.READ, "wrong checksum"),
+    "bad-page": Bad(snapshot(flip_bits(BODY, BODY.index(KEY) - 2)), Use.READ, "no valid key"),
     "archive-damaged": Bad(gzip.compress(GOOD)[:-30], Use.READ, "gzip", "etcd.db.gz"),
     "no-trailer": Bad(BODY, Use.RESTORE, "no checksum"),
     "no-keys": Bad(snapshot(keyspace([(2, KEY, b"{}"), (3, KEY, None)])), Use.RESTORE, "no keys"),
@@ -72,7 +72,8 @@ BAD = {
 }
 
 
-def typed(*words):
+def require_verdict(*words):
+    """Type a command that must accept or refuse the file. Return whether it has accepted the file, and its output."""
     done = CliRunner().invoke(cli, [*map(str, words), "--output=json"], prog_name="runbook")
     assert done.exit_code in (0, 3), done.output
     found_nothing = done.exit_code and json.loads(done.stdout.splitlines()[-1])["reference"] == "object-not-found"
@@ -102,27 +103,27 @@ def check(file, supplied):
     return all(one.severity is not Severity.BLOCKS for one in own), " ".join(f"{one.saw} {one.do}" for one in own)
 
 
-def drill_of(file):
+def build_drill(file):
     return Drill(StoreLocation(file.parent.as_uri()), snapshot=file.name)
 
 
 def drill(file):
     events = []
     drill_snapshot.obtain(
-        drill_of(file), LocalStore(file.parent), [], Path("out").absolute(), DrillRecord(events.append)
+        build_drill(file), LocalStore(file.parent), [], Path("out").absolute(), DrillRecord(events.append)
     )
     return True, json.dumps(events)
 
 
-def fleet(file):
+def verify_in_fleet(file):
     """Its table has only the IDs of the warnings."""
-    row = worker._work("verify", drill_of(file))
+    row = worker._work("verify", build_drill(file))
     return not row["exit_code"], row["error"] or " ".join(
         BAD[one].mark if one in BAD else one for one in row["warnings"]
     )
 
 
-def saved(file):
+def save_or_require_nothing_stored(file):
     """The member sends this file."""
     store, data, taking = LocalStore(Path("out").absolute()), file.read_bytes(), MagicMock()
     taking.__enter__.return_value = Mock(size=len(data), pieces=lambda: [data])
@@ -152,8 +153,8 @@ def saved(file):
 
 
 COMMANDS = {
-    "extract": (Use.READ, lambda file: typed("snapshot", "extract", file, "configmap/shop/prices")),
-    "diff": (Use.READ, lambda file: typed("snapshot", "diff", file, file)),
+    "extract": (Use.READ, lambda file: require_verdict("snapshot", "extract", file, "configmap/shop/prices")),
+    "diff": (Use.READ, lambda file: require_verdict("snapshot", "diff", file, file)),
     "undelete": (Use.READ, undelete),
     "init": (Use.READ, lambda file: discover(file, for_triage=False)),
     "triage": (Use.READ, lambda file: discover(file, for_triage=True)),
@@ -162,12 +163,12 @@ COMMANDS = {
         lambda file: check(file, lambda plan: snapshot_supply.local_snapshot_for_checks(plan, io.StringIO())),
     ),
     "run": (Use.RESTORE, lambda file: check(file, lambda plan: snapshot_supply.local_snapshot(plan, "", None))),
-    "verify": (Use.TRUST, lambda file: typed("snapshot", "verify", file)),
-    "fetch": (Use.TRUST, lambda file: typed("snapshot", "fetch", file.as_uri(), "-o", "out/fetched.db")),
-    "push": (Use.TRUST, lambda file: typed("snapshot", "push", file, "out", "--name=prod", "--new-cluster")),
-    "save": (Use.TRUST, saved),
+    "verify": (Use.TRUST, lambda file: require_verdict("snapshot", "verify", file)),
+    "fetch": (Use.TRUST, lambda file: require_verdict("snapshot", "fetch", file.as_uri(), "-o", "out/fetched.db")),
+    "push": (Use.TRUST, lambda file: require_verdict("snapshot", "push", file, "out", "--name=prod", "--new-cluster")),
+    "save": (Use.TRUST, save_or_require_nothing_stored),
     "drill": (Use.DRILL, drill),
-    "fleet": (Use.DRILL, fleet),
+    "fleet": (Use.DRILL, verify_in_fleet),
 }
 SLOW = ("preview", "run", "fleet")
 each_command = pytest.mark.parametrize(
@@ -185,14 +186,14 @@ def _home(tmp_path, monkeypatch):
         Path(name).mkdir()
 
 
-def written(data, name="etcd.db"):
+def write_file(data, name="etcd.db"):
     file = Path("in", name).absolute()
     file.touch(0o600)
     file.write_bytes(data)
     return file
 
 
-def outcome(command, file):
+def try_command(command, file):
     try:
         return COMMANDS[command][1](file)
     except Refused as error:
@@ -202,7 +203,7 @@ def outcome(command, file):
 @pytest.mark.parametrize("flaw", BAD)
 def test_each_file_has_the_flaw_of_its_name(flaw):
     try:
-        found = open_snapshot(written(BAD[flaw].data, BAD[flaw].name), Use.READ).flaws
+        found = open_snapshot(write_file(BAD[flaw].data, BAD[flaw].name), Use.READ).flaws
     except Flawed as error:
         found = [error.flaw]
     seen_without_reading = ["alarm"] if flaw == "corrupt-alarm" else []
@@ -213,21 +214,23 @@ def test_each_file_has_the_flaw_of_its_name(flaw):
 @pytest.mark.parametrize("flaw", BAD)
 def test_a_command_names_the_flaw_and_refuses_what_it_cannot_use(flaw, command):
     bad, use = BAD[flaw], COMMANDS[command][0]
-    is_accepted, said = outcome(command, written(bad.data, bad.name))
+    is_accepted, said = try_command(command, write_file(bad.data, bad.name))
     assert is_accepted == (bad.stops is None or use < bad.stops), said
     assert bad.mark in said or (command, flaw) in IN_OTHER_WORDS
 
 
 @each_command
 @pytest.mark.parametrize("rules", ["find_file_flaws", "find_content_flaws"])
-@pytest.mark.parametrize("stops", [None, Use.READ], ids=["warns", "stops"])
+@pytest.mark.parametrize("stops", [pytest.param(None, id="warns"), pytest.param(Use.READ, id="stops")])
 def test_a_new_rule_reaches_the_command(stops, rules, command, monkeypatch):
     monkeypatch.setattr(flaws, rules, lambda *_, **__: [Flaw("mouldy", "it is mouldy", stops=stops)])
-    is_accepted, said = outcome(command, written(GOOD))
-    assert (is_accepted, "mouldy" in said) == (stops is None, True), said
+    is_accepted, said = try_command(command, write_file(GOOD))
+    assert is_accepted == (stops is None), said
+    assert "mouldy" in said
 
 
 def test_a_backup_is_stored_although_this_machine_has_no_room_to_read_it(monkeypatch):
     monkeypatch.setattr("runbook.base.scratch.RESERVE", 1 << 60)
-    is_accepted, said = saved(written(GOOD))
-    assert (is_accepted, "TMPDIR" in said) == (True, True)
+    is_accepted, said = save_or_require_nothing_stored(write_file(GOOD))
+    assert is_accepted
+    assert "TMPDIR" in said

@@ -53,13 +53,13 @@ def supply(source):
         return content.read(supplied.snapshot.path).revision
 
 
-def refuse(source):
+def require_refusal(source):
     with pytest.raises(Refused) as refusal:
         supply(source)
     return refusal.value
 
 
-def triage(home, snapshot):
+def run_triage(home, snapshot):
     facts = with_copies(cluster("wiped", survivor=""), home, [host(home / "m1")], snapshot=snapshot)
     return replay(facts_of(facts), Path("facts.json"))
 
@@ -71,20 +71,27 @@ def backdate(path, days):
 @pytest.mark.parametrize("ending", ENCRYPTED)
 def test_a_directory_with_a_newer_encrypted_backup_is_refused(ending, home):
     write(home / "cron", {OLD_NAME: OLD, f"etcd-2026-04-09_0200.{ending}": ENCRYPTED[ending]})
-    assert refuse("cron").reference == "newer-backup-unread"
+    assert require_refusal("cron").reference == "newer-backup-unread"
 
 
-@pytest.mark.parametrize("option", ["latest", "latest=verified", "at=2026-04-10T00:00:00Z"])
+@pytest.mark.parametrize(
+    "option",
+    [
+        pytest.param("latest", id="the latest"),
+        pytest.param("latest=verified", id="the latest verified"),
+        pytest.param("at=2026-04-10T00:00:00Z", id="a time after the encrypted backup"),
+    ],
+)
 def test_a_selector_is_refused_and_its_last_command_restores_the_older_backup(option, home):
     cron = write(home / "cron", {OLD_NAME: OLD, NEWER_NAME: ENCRYPTED["openssl.enc"]})
-    *command, older = shlex.split(refuse(f"{cron.as_uri()}?{option}").next[-1].command)
+    *command, older = shlex.split(require_refusal(f"{cron.as_uri()}?{option}").next[-1].command)
     assert command == ["runbook", "run", "plan.yaml", "--snapshot"]
     assert supply(older) == 900
 
 
 def test_the_refusal_says_how_to_go_on_with_either_file(home):
     write(home / "cron", {OLD_NAME: OLD, NEWER_NAME: ENCRYPTED["openssl-base64.enc"]})
-    golden(refuse("cron").message.replace(str(home), ""))
+    golden(require_refusal("cron").message.replace(str(home), ""))
 
 
 def test_a_time_before_the_encrypted_backup_gets_the_older_backup(home):
@@ -95,17 +102,17 @@ def test_a_time_before_the_encrypted_backup_gets_the_older_backup(home):
 def test_a_name_without_a_date_is_judged_by_its_file_time(home):
     cron = write(home / "cron", {"etcd.db": OLD, "etcd.db.gpg": GPG})
     backdate(cron / "etcd.db", days=30)
-    assert refuse("cron").reference == "newer-backup-unread"
+    assert require_refusal("cron").reference == "newer-backup-unread"
 
 
 def test_a_name_like_that_of_the_readable_backup_is_enough(home):
     write(home / "cron", {"prod-2026-03-01.dump": OLD, "prod-2026-04-09.dump.gpg": GPG})
-    assert refuse("cron").reference == "newer-backup-unread"
+    assert require_refusal("cron").reference == "newer-backup-unread"
 
 
 def test_a_newer_backup_in_a_format_that_runbook_does_not_unpack_is_refused_too(home):
     write(home / "cron", {OLD_NAME: OLD, "etcd-2026-04-09_0200.db.7z": b"7z\xbc\xaf\x27\x1c" + NOISE})
-    assert refuse("cron").reference == "newer-backup-unread"
+    assert require_refusal("cron").reference == "newer-backup-unread"
 
 
 def test_a_newer_backup_that_the_store_does_not_deliver_is_refused_too(home, monkeypatch):
@@ -120,7 +127,7 @@ def test_a_newer_backup_that_the_store_does_not_deliver_is_refused_too(home, mon
         return read(local_store, name)
 
     monkeypatch.setattr(LocalStore, "read", deny_the_newer_backup)
-    assert refuse(f"{store.url}?latest=verified").reference == "newer-backup-unread"
+    assert require_refusal(f"{store.url}?latest=verified").reference == "newer-backup-unread"
 
 
 HARMLESS_FILES = {
@@ -138,7 +145,7 @@ HARMLESS_FILES = {
 def test_a_file_that_cannot_be_a_newer_backup_stops_nothing(case, home):
     cron = write(home / "cron", {OLD_NAME: OLD, **HARMLESS_FILES[case]})
     assert supply("cron") == 900
-    assert triage(home, cron).ways[0].id == "snapshot"
+    assert run_triage(home, cron).ways[0].id == "snapshot"
 
 
 @pytest.mark.parametrize("scheme", ["s3", "az"])
@@ -156,7 +163,7 @@ def test_an_older_snapshot_of_runbook_is_restored_only_by_its_name(option, home)
     store = FilledStore(home / "store")
     store.put(hours=30)
     write(store.path, {"etcd.db.gpg": GPG})
-    older = shlex.split(refuse(f"{store.url}?{option}").next[-1].command)[-1]
+    older = shlex.split(require_refusal(f"{store.url}?{option}").next[-1].command)[-1]
     assert supply(older) == REVISION
 
 
@@ -184,7 +191,7 @@ def test_a_shipped_log_that_is_newer_than_the_encrypted_backup_is_restored(home)
 def test_triage_recommends_no_older_backup(ending, home):
     newer = f"etcd-2026-04-09_0200.{ending}"
     cron = write(home / "cron", {OLD_NAME: OLD, newer: ENCRYPTED[ending]})
-    report = triage(home, cron)
+    report = run_triage(home, cron)
     first, held_back, *_ = report.ways
     assert first.id == "investigate"
     assert held_back.source == f"{cron.as_uri()}/{OLD_NAME}"
@@ -201,7 +208,7 @@ def test_triage_recommends_no_older_backup(ending, home):
 )
 def test_triage_still_recommends_what_needs_no_backup(members, way, home):
     cron = write(home / "cron", {OLD_NAME: OLD, NEWER_NAME: GPG})
-    unread = triage(home, cron).situation.cluster.unread_source
+    unread = run_triage(home, cron).situation.cluster.unread_source
     assert unread.url.endswith(NEWER_NAME)
     facts = replace(cluster(members), unread_source=unread)
     assert replay(facts_of(facts), Path("facts.json")).ways[0].id == way
@@ -210,7 +217,7 @@ def test_triage_still_recommends_what_needs_no_backup(members, way, home):
 @pytest.mark.parametrize("ending", WITH_HEADERS)
 def test_a_named_encrypted_file_is_unread_and_not_damaged(ending, home):
     write(home, {ending: ENCRYPTED[ending]})
-    assert [copy["state"] for copy in triage(home, home / ending).document()["copies"]] == ["unread"]
+    assert [copy["state"] for copy in run_triage(home, home / ending).document()["copies"]] == ["unread"]
 
 
 @pytest.mark.parametrize("ending", WITH_HEADERS)
