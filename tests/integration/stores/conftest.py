@@ -20,9 +20,9 @@ from tests.integration.stores.servers import KINDS, Server, closed_port, isolate
 from tests.support.waits import set_waits
 
 
-def case(kind: str, *values: object) -> object:
+def case(kind: str, *values: object, name: str | None = None) -> object:
     """A test's parameters for a kind of store. The servers for Azure and GCS take minutes to install."""
-    return pytest.param(kind, *values, marks=[pytest.mark.long] if kind in ("az", "gs") else [])
+    return pytest.param(kind, *values, marks=[pytest.mark.long] if kind in ("az", "gs") else [], id=name)
 
 
 BUCKETS = [case(kind) for kind in KINDS]

@@ -167,7 +167,16 @@ def test_files_with_unusual_names_can_be_written_read_and_removed(site: Site, na
     assert list_names(store) == []
 
 
-@pytest.mark.parametrize("name", ["", ".", "..", "a/../../b", "/etc/passwd"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param("", id="empty"),
+        pytest.param(".", id="the-directory-itself"),
+        pytest.param("..", id="the-parent-directory"),
+        pytest.param("a/../../b", id="up-through-a-subdirectory"),
+        pytest.param("/etc/passwd", id="an-absolute-path"),
+    ],
+)
 def test_names_that_lead_elsewhere(site: Site, name: str) -> None:
     store = site.open()
     for work in (lambda: list(store.read(name)), lambda: store.remove(name), lambda: store.write(name, [b"x"])):

@@ -29,7 +29,12 @@ from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.stores
 ENDS = pytest.mark.parametrize(
-    ("own", "how"), [*(case(kind, "killed") for kind in KINDS), ("s3", "frozen")], indirect=["own"]
+    ("own", "how"),
+    [
+        *(case(kind, "killed", name=f"{kind}-server-is-killed") for kind in KINDS),
+        case("s3", "frozen", name="s3-server-is-frozen"),
+    ],
+    indirect=["own"],
 )
 
 

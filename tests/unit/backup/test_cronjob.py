@@ -270,20 +270,45 @@ def test_the_plan_for_the_pod_has_no_ssh_settings_or_local_paths(tmp_path: Path)
 @pytest.mark.parametrize(
     ("changes", "says"),
     [
-        ({"schedule": {"etcdImage": ""}}, "spec.schedule.etcdImage"),
-        ({"schedule": {"etcdImage": ""}}, "kubectl -n kube-system get pod -l component=etcd -o jsonpath="),
-        ({"schedule": {"etcdImage": "registry.k8s.io/etcd"}}, "'registry.k8s.io/etcd'"),
-        ({"schedule": {"etcdImage": "registry.k8s.io/etcd:latest"}}, "etcd:latest"),
-        ({"schedule": {"etcdImage": "registry.k8s.io:5000/etcd"}}, ":5000/etcd"),
-        ({"schedule": {"image": ""}}, "spec.schedule.image"),
-        ({"store": {"url": "host://m1/backups"}}, "spec.store.url"),
-        (
+        pytest.param({"schedule": {"etcdImage": ""}}, "spec.schedule.etcdImage", id="no etcd image"),
+        pytest.param(
+            {"schedule": {"etcdImage": ""}},
+            "kubectl -n kube-system get pod -l component=etcd -o jsonpath=",
+            id="no etcd image: how to find it",
+        ),
+        pytest.param(
+            {"schedule": {"etcdImage": "registry.k8s.io/etcd"}},
+            "'registry.k8s.io/etcd'",
+            id="an etcd image without a tag",
+        ),
+        pytest.param(
+            {"schedule": {"etcdImage": "registry.k8s.io/etcd:latest"}},
+            "etcd:latest",
+            id="an etcd image whose tag is no version",
+        ),
+        pytest.param(
+            {"schedule": {"etcdImage": "registry.k8s.io:5000/etcd"}}, ":5000/etcd", id="a registry port is no tag"
+        ),
+        pytest.param({"schedule": {"image": ""}}, "spec.schedule.image", id="no runbook image"),
+        pytest.param({"store": {"url": "host://m1/backups"}}, "spec.store.url", id="a store on a host"),
+        pytest.param(
             {"nodes": [NODES[0], {**NODES[1], "paths": {"etcdCert": "/pki/x.crt"}}]},
             "spec.nodes: etcdCA, etcdCert",
+            id="certificate paths differ between nodes",
         ),
-        ({"nodes": [NODES[0], {**NODES[1], "clientURLs": ["https://10.0.1.11:4001"]}]}, "https://$(HOST_IP):4001)"),
-        ({"nodes": [NODES[0], {**NODES[1], "clientURLs": ["https://[fd00::1]:2379"]}]}, "https://[$(HOST_IP)]:2379)"),
-        ({"schedule": {"cron": "*/20 * * * *"}}, "spec.schedule.deadline"),
+        pytest.param(
+            {"nodes": [NODES[0], {**NODES[1], "clientURLs": ["https://10.0.1.11:4001"]}]},
+            "https://$(HOST_IP):4001)",
+            id="client ports differ between nodes",
+        ),
+        pytest.param(
+            {"nodes": [NODES[0], {**NODES[1], "clientURLs": ["https://[fd00::1]:2379"]}]},
+            "https://[$(HOST_IP)]:2379)",
+            id="IP versions differ between nodes",
+        ),
+        pytest.param(
+            {"schedule": {"cron": "*/20 * * * *"}}, "spec.schedule.deadline", id="the deadline is after the next run"
+        ),
     ],
 )
 def test_a_plan_that_cannot_run_as_a_cronjob_is_refused_with_the_key_at_fault(

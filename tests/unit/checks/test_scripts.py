@@ -181,7 +181,7 @@ def test_the_checksum_script_detects_each_kind_of_damage_to_a_snapshot_on_a_host
     golden(describe_damage(there, tmp_path), describe_damage(there, tmp_path / "none"))
 
 
-def tarred(content: bytes) -> bytes:
+def pack_as_tar(content: bytes) -> bytes:
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as archive:
         info = tarfile.TarInfo("etcd.db")
@@ -190,7 +190,7 @@ def tarred(content: bytes) -> bytes:
     return out.getvalue()
 
 
-def zipped(content: bytes) -> bytes:
+def pack_as_zip(content: bytes) -> bytes:
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
         archive.writestr("etcd.db", content)
@@ -200,14 +200,14 @@ def zipped(content: bytes) -> bytes:
 @pytest.mark.parametrize(
     ("name", "pack"),
     [
-        ("etcd.db.gz", gzip.compress),
-        ("etcd.bz2", bz2.compress),
-        ("etcd.db.xz", lzma.compress),
-        ("etcd.tar", tarred),
-        ("etcd.tgz", lambda body: gzip.compress(tarred(body))),
-        ("on-demand-m1-1719006129.zip", zipped),
-        ("etcd.db", lambda _: b"apiVersion: v1\nkind: List\n" * 100),
-        ("etcd.db", lambda _: b"\0" * 20000),
+        pytest.param("etcd.db.gz", gzip.compress, id="gzip"),
+        pytest.param("etcd.bz2", bz2.compress, id="bzip2"),
+        pytest.param("etcd.db.xz", lzma.compress, id="xz"),
+        pytest.param("etcd.tar", pack_as_tar, id="tar"),
+        pytest.param("etcd.tgz", lambda body: gzip.compress(pack_as_tar(body)), id="tar with gzip"),
+        pytest.param("on-demand-m1-1719006129.zip", pack_as_zip, id="zip as k3s saves it"),
+        pytest.param("etcd.db", lambda _: b"apiVersion: v1\nkind: List\n" * 100, id="YAML text"),
+        pytest.param("etcd.db", lambda _: b"\0" * 20000, id="only zeros"),
     ],
 )
 def test_a_packed_file_on_a_host_is_recognized_and_its_unpack_command_works(

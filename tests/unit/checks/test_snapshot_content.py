@@ -70,7 +70,11 @@ def test_a_snapshot_without_kubernetes_keys_warns(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    "bucket", [{"cluster": {b"clusterVersion": b"3.6.0"}}, {"meta": {b"storageVersion": b"3.6.0"}}]
+    "bucket",
+    [
+        pytest.param({"cluster": {b"clusterVersion": b"3.6.0"}}, id="by its cluster version"),
+        pytest.param({"meta": {b"storageVersion": b"3.6.0"}}, id="by its storage version"),
+    ],
 )
 def test_a_snapshot_of_another_etcd_version_warns_on_every_host(
     tmp_path: Path, bucket: dict[str, dict[bytes, bytes]]

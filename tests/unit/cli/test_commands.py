@@ -127,7 +127,10 @@ def test_a_lock_of_a_run_that_is_active_here_leads_only_to_status(responder: Fak
     assert not any(word in typed.stderr for word in (" finish ", " resume ", " rollback "))
 
 
-@pytest.mark.parametrize("words", [("rollback", "--discard-writes"), ("finish", "--yes")])
+@pytest.mark.parametrize(
+    "words",
+    [pytest.param(("rollback", "--discard-writes"), id="rollback"), pytest.param(("finish", "--yes"), id="finish")],
+)
 def test_an_old_run_under_the_lock_of_a_new_one(responder: FakeDriver, words: tuple[str, ...]) -> None:
     """Exit 6, with the holder's name and commands, never this run's own; and nothing is touched."""
     old = responder.restore()
@@ -314,7 +317,13 @@ def test_a_checked_preview_in_json_is_one_document(responder: FakeDriver) -> Non
 # What this machine lacks.
 
 
-@pytest.mark.parametrize(("name", "key"), [("key", "spec.ssh.identityFile"), ("known", "spec.ssh.knownHostsFile")])
+@pytest.mark.parametrize(
+    ("name", "key"),
+    [
+        pytest.param("key", "spec.ssh.identityFile", id="the private key"),
+        pytest.param("known", "spec.ssh.knownHostsFile", id="the known hosts"),
+    ],
+)
 def test_a_missing_local_file_is_named_by_the_plans_key(responder: FakeDriver, name: str, key: str) -> None:
     run = responder.restore()
     (responder.home / name).unlink()
@@ -533,7 +542,10 @@ def test_a_run_without_a_terminal_prints_the_whole_command_with_yes(responder: F
     assert typed.next[1].startswith(f"runbook run {responder.quoted} --approve DIGEST   # ")
 
 
-@pytest.mark.parametrize(("stdin", "code"), [(Tty("no\n"), 2), (Interrupting(), 130)])
+@pytest.mark.parametrize(
+    ("stdin", "code"),
+    [pytest.param(Tty("no\n"), 2, id="the answer is no"), pytest.param(Interrupting(), 130, id="Ctrl-C")],
+)
 def test_not_confirmed_and_interrupted_at_the_question_say_that_nothing_was_changed(
     responder: FakeDriver, stdin: io.StringIO, code: int, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -75,9 +75,9 @@ def test_a_name_that_cannot_be_an_object_is_an_error() -> None:
 @pytest.mark.parametrize(
     ("words", "nearest"),
     [
-        ("--object deploy/shop/wbe", WEB),
-        ("--object deploy/api -n shop --deleted", WEB),
-        ("-n blgo", RECENT),
+        pytest.param("--object deploy/shop/wbe", WEB, id="a misspelled name"),
+        pytest.param("--object deploy/api -n shop --deleted", WEB, id="an unknown name among deleted objects"),
+        pytest.param("-n blgo", RECENT, id="a misspelled namespace"),
     ],
 )
 def test_an_empty_result_lists_the_nearest_names(words: str, nearest: str) -> None:

@@ -126,7 +126,7 @@ ONLY_SERVER = {"/server.crt": certificate("DNS:m1", usage="server")}
 CLIENT = "/etc/kubernetes/pki/etcd/healthcheck-client"
 
 
-@pytest.mark.parametrize("living", [True, False])
+@pytest.mark.parametrize("living", [pytest.param(True, id="etcd runs"), pytest.param(False, id="etcd is down")])
 def test_a_client_s_pair_where_etcd_refuses_its_own(living: bool) -> None:
     machine = {"pki": ONLY_SERVER, "accepts": "healthcheck-client.crt", "etcd": living}
     draft = draft_plan(cluster(**dict.fromkeys(IPS, machine)))
@@ -696,12 +696,12 @@ def test_an_api_server_that_names_all_members_has_no_external_etcd() -> None:
 @pytest.mark.parametrize(
     "more",
     [
-        report_distribution_file("/etc/rancher/k3s"),
-        report_distribution_file("/var/lib/rancher/rke2"),
-        report_distribution_file("/etc/eks"),
-        report_distribution_file("/home/kubernetes/kube-env"),
-        report_distribution_file("/opt/azure/containers"),
-        report_active_service("etcd"),
+        pytest.param(report_distribution_file("/etc/rancher/k3s"), id="k3s"),
+        pytest.param(report_distribution_file("/var/lib/rancher/rke2"), id="RKE2"),
+        pytest.param(report_distribution_file("/etc/eks"), id="EKS"),
+        pytest.param(report_distribution_file("/home/kubernetes/kube-env"), id="GKE"),
+        pytest.param(report_distribution_file("/opt/azure/containers"), id="AKS"),
+        pytest.param(report_active_service("etcd"), id="etcd as a service of the host"),
     ],
 )
 def test_other_distributions_are_refused_by_name(more: str) -> None:
@@ -716,7 +716,13 @@ def test_no_manifest_anywhere() -> None:
     golden(caught.value.reference, caught.value.message)
 
 
-@pytest.mark.parametrize(("old", "new", "why"), [("- etcd\n", "- sh\n", r"\(sh"), ("kind: Pod", "kind: Pad", "Pad")])
+@pytest.mark.parametrize(
+    ("old", "new", "why"),
+    [
+        pytest.param("- etcd\n", "- sh\n", r"\(sh", id="a shell as the command"),
+        pytest.param("kind: Pod", "kind: Pad", "Pad", id="not a Pod"),
+    ],
+)
 def test_an_etcd_manifest_of_another_kind(old: str, new: str, why: str) -> None:
     with pytest.raises(Refused, match=why) as caught:
         draft_plan(cluster(m1={"files": with_edited_manifest("m1", "etcd.yaml", (old, new))}))
@@ -730,14 +736,33 @@ NAME = "--name=m1"
 @pytest.mark.parametrize(
     ("old", "new", "named"),
     [
-        (CLIENTS, "--advertise-client-urls=https://127.0.0.1:2379", "--advertise-client-urls"),
-        (CLIENTS, "-advertise-client-urls=http://0.0.0.0:2379", "-advertise-client-urls"),
-        (CLIENTS, f"{CLIENTS},https://[::1]:2379", "--advertise-client-urls"),
-        (CLIENTS, "--advertise-client-urls=https://localhost:2379", "--advertise-client-urls"),
-        (NAME, "--config-file=/srv/etcd/etcd.yml", "--config-file"),
-        (NAME, "-config-file\n    - /etc/etcd.conf", "-config-file"),
-        (NAME, "--name=$(NODE_NAME)", "--name"),
-        (NAME, "-name=$(POD_IP)", "-name"),
+        pytest.param(
+            CLIENTS,
+            "--advertise-client-urls=https://127.0.0.1:2379",
+            "--advertise-client-urls",
+            id="a loopback address",
+        ),
+        pytest.param(
+            CLIENTS,
+            "-advertise-client-urls=http://0.0.0.0:2379",
+            "-advertise-client-urls",
+            id="the wildcard address after a single dash",
+        ),
+        pytest.param(
+            CLIENTS, f"{CLIENTS},https://[::1]:2379", "--advertise-client-urls", id="IPv6 loopback as a second address"
+        ),
+        pytest.param(
+            CLIENTS, "--advertise-client-urls=https://localhost:2379", "--advertise-client-urls", id="localhost"
+        ),
+        pytest.param(NAME, "--config-file=/srv/etcd/etcd.yml", "--config-file", id="a config file that is not mounted"),
+        pytest.param(
+            NAME,
+            "-config-file\n    - /etc/etcd.conf",
+            "-config-file",
+            id="a config file after a single dash and as a separate word",
+        ),
+        pytest.param(NAME, "--name=$(NODE_NAME)", "--name", id="a variable as the name"),
+        pytest.param(NAME, "-name=$(POD_IP)", "-name", id="a variable as the name after a single dash"),
     ],
 )
 def test_what_makes_no_plan_is_named_with_its_host(old: str, new: str, named: str) -> None:

@@ -288,9 +288,9 @@ def test_a_snapshot_on_a_host_by_its_member_or_its_address(responder: DiscoveryD
 @pytest.mark.parametrize(
     ("stat", "folder"),
     [
-        (NO_SUCH_FILE, "/nosuch"),
-        (report_stat(size=4096, kind="directory", mode="755"), "/nosuch/x.db"),
-        (report_stat(size=0, kind="regular empty file"), "/nosuch"),
+        pytest.param(NO_SUCH_FILE, "/nosuch", id="no such file"),
+        pytest.param(report_stat(size=4096, kind="directory", mode="755"), "/nosuch/x.db", id="a directory"),
+        pytest.param(report_stat(size=0, kind="regular empty file"), "/nosuch", id="an empty file"),
     ],
 )
 def test_a_snapshot_that_is_not_on_that_host(responder: DiscoveryDriver, stat: str, folder: str) -> None:
@@ -310,8 +310,10 @@ def test_a_snapshot_that_is_not_on_that_host(responder: DiscoveryDriver, stat: s
 @pytest.mark.parametrize(
     ("name", "first", "command", "then"),
     [
-        ("etcd.db.lz4", "04224d18", 'lz4 -dc < "$0" > "$1"', "/opt/etcd.db"),
-        ("etcd.7z", "377abcaf271c0004", "", "/opt/FILE"),
+        pytest.param(
+            "etcd.db.lz4", "04224d18", 'lz4 -dc < "$0" > "$1"', "/opt/etcd.db", id="lz4 has an unpack command"
+        ),
+        pytest.param("etcd.7z", "377abcaf271c0004", "", "/opt/FILE", id="7z has no unpack command"),
     ],
 )
 def test_a_packed_snapshot_on_a_host(
@@ -416,7 +418,13 @@ def test_a_snapshot_in_a_store(responder: DiscoveryDriver) -> None:
     assert plan.snapshot.source == f"{shelf.url}/{told.name}"
 
 
-@pytest.mark.parametrize("url", ["file:///no/store?latest=verified", "host://m2/opt/backup?latest=verified"])
+@pytest.mark.parametrize(
+    "url",
+    [
+        pytest.param("file:///no/store?latest=verified", id="a missing local directory"),
+        pytest.param("host://m2/opt/backup?latest=verified", id="a missing directory on a host"),
+    ],
+)
 def test_a_store_that_says_nothing_keeps_nobody_from_a_plan(responder: DiscoveryDriver, url: str) -> None:
     done = responder.init(*ALL, "--snapshot", url)
     assert planfile.read(done.stdout.encode(), Path("p"))[0].snapshot.source == url
@@ -546,22 +554,53 @@ def test_bad_usage(responder: DiscoveryDriver, args: list[str], monkeypatch: pyt
 @pytest.mark.parametrize(
     ("args", "next_"),
     [
-        ([*ALL, "--snapshot", "none.db"], "ls -l {home}"),
-        ([*ALL, "--snapshot", "no/such/none.db"], "ls -l {home}"),
-        ([*ALL, "--snapshot", "sftp://a/b"], "runbook init {all} --identity-file {home}/key --snapshot FILE"),
-        ([*ALL, "--snapshot", "ftp://a/b"], "runbook init {all} --identity-file {home}/key --snapshot FILE"),
-        ([*ALL, "--identity-file", "no/key"], "ls -l {home}"),
-        ([*ALL, "--identity-file", "etcd.db"], "ls -l {home}"),
-        (["--host", "root@10.0.1.10,10.0.1.11,root@10.0.1.12"], "runbook init {all} --identity-file {home}/key"),
-        ([*ALL[:2], "--host", "root@"], "runbook init --host root@10.0.1.10 --host HOST --identity-file {home}/key"),
-        ([*ALL, "--jump", "a,b"], "runbook init --help"),
-        ([*ALL, "-o", "."], "runbook init {all} --identity-file {home}/key -o plan.yaml"),
-        ([*ALL, "-o", "no/such/plan.yaml"], "mkdir -p {home}/no/such"),
-        ([*ALL, "-o", "etcd.db/plan.yaml"], "runbook init {all} --identity-file {home}/key -o plan.yaml"),
-        ([*ALL, "-o", "etcd.db"], "runbook init {all} --identity-file {home}/key -o etcd.db --force"),
-        (
+        pytest.param([*ALL, "--snapshot", "none.db"], "ls -l {home}", id="the snapshot is missing"),
+        pytest.param([*ALL, "--snapshot", "no/such/none.db"], "ls -l {home}", id="the snapshot's directory is missing"),
+        pytest.param(
+            [*ALL, "--snapshot", "sftp://a/b"],
+            "runbook init {all} --identity-file {home}/key --snapshot FILE",
+            id="an unsupported kind of store",
+        ),
+        pytest.param(
+            [*ALL, "--snapshot", "ftp://a/b"],
+            "runbook init {all} --identity-file {home}/key --snapshot FILE",
+            id="an unknown URL scheme",
+        ),
+        pytest.param([*ALL, "--identity-file", "no/key"], "ls -l {home}", id="the identity file is missing"),
+        pytest.param([*ALL, "--identity-file", "etcd.db"], "ls -l {home}", id="the identity file is no key"),
+        pytest.param(
+            ["--host", "root@10.0.1.10,10.0.1.11,root@10.0.1.12"],
+            "runbook init {all} --identity-file {home}/key",
+            id="hosts joined by commas",
+        ),
+        pytest.param(
+            [*ALL[:2], "--host", "root@"],
+            "runbook init --host root@10.0.1.10 --host HOST --identity-file {home}/key",
+            id="a user without a host",
+        ),
+        pytest.param([*ALL, "--jump", "a,b"], "runbook init --help", id="two jump hosts"),
+        pytest.param(
+            [*ALL, "-o", "."],
+            "runbook init {all} --identity-file {home}/key -o plan.yaml",
+            id="the output is a directory",
+        ),
+        pytest.param(
+            [*ALL, "-o", "no/such/plan.yaml"], "mkdir -p {home}/no/such", id="the output's directory is missing"
+        ),
+        pytest.param(
+            [*ALL, "-o", "etcd.db/plan.yaml"],
+            "runbook init {all} --identity-file {home}/key -o plan.yaml",
+            id="the output is below a file",
+        ),
+        pytest.param(
+            [*ALL, "-o", "etcd.db"],
+            "runbook init {all} --identity-file {home}/key -o etcd.db --force",
+            id="the output exists",
+        ),
+        pytest.param(
             [*ALL, "--snapshot", "host://m9/x.db"],
             "runbook init {all} --identity-file {home}/key --snapshot host://m1/x.db",
+            id="the snapshot is on an unknown node",
         ),
     ],
 )

@@ -265,10 +265,10 @@ def test_a_tree_that_turns_in_a_circle() -> None:
 @pytest.mark.parametrize(
     "value",
     [
-        b"\x0a",  # the key has no length
-        b"\x0a\x05abc",  # the key is cut off
-        b"\x12\x01a",  # the first field is not the key
-        b"\x0a\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01",  # the length has too many bytes
+        pytest.param(b"\x0a", id="the key has no length"),
+        pytest.param(b"\x0a\x05abc", id="the key is cut off"),
+        pytest.param(b"\x12\x01a", id="the first field is not the key"),
+        pytest.param(b"\x0a\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", id="the length has too many bytes"),
     ],
 )
 def test_a_malformed_key_value_record_is_refused(value: bytes) -> None:

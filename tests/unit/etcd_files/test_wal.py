@@ -361,7 +361,14 @@ def test_a_cut_at_an_entry_that_was_written_twice_keeps_the_later_version() -> N
         assert again.commit == upto
 
 
-@pytest.mark.parametrize("upto", [0, 18, 41])
+@pytest.mark.parametrize(
+    "upto",
+    [
+        pytest.param(0, id="before the first entry"),
+        pytest.param(18, id="an entry that a later term removed"),
+        pytest.param(41, id="far beyond the last entry"),
+    ],
+)
 def test_cutting_where_there_is_no_entry(upto: int) -> None:
     files = grow(new_cluster_log(), 2, 20, term=2, commit=10)
     files.entry(17, 3)

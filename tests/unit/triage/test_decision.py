@@ -430,7 +430,14 @@ def test_a_member_with_a_cluster_of_its_own_is_not_shown_like_one_that_lacks_quo
     golden(own, waiting)
 
 
-@pytest.mark.parametrize("commands", [("a",), ("a", "b"), ("", "", "a", "b")])
+@pytest.mark.parametrize(
+    "commands",
+    [
+        pytest.param(("a",), id="one command"),
+        pytest.param(("a", "b"), id="two commands"),
+        pytest.param(("", "", "a", "b"), id="steps by hand before the commands"),
+    ],
+)
 def test_the_last_screen_has_all_steps(commands: tuple[str, ...]) -> None:
     cluster_facts = cluster("up up no-api")
     way = replace(

@@ -81,7 +81,14 @@ def test_the_loss_in_one_sentence(case: str) -> None:
     golden(loss_text.describe_loss(LOSSES[case]))
 
 
-@pytest.mark.parametrize(("created", "deleted"), [(0, 0), (4, 0), (0, 2)])
+@pytest.mark.parametrize(
+    ("created", "deleted"),
+    [
+        pytest.param(0, 0, id="nothing counted"),
+        pytest.param(4, 0, id="only created objects"),
+        pytest.param(0, 2, id="only deleted objects"),
+    ],
+)
 def test_a_count_that_may_be_too_low_says_so(created: int, deleted: int) -> None:
     """The snapshot is from before an earlier restore, so revisions do not tell what changed since."""
     counts = Loss(created, 0, deleted)

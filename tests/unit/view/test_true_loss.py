@@ -138,7 +138,14 @@ def test_a_member_without_a_leader_gives_only_a_lower_bound(plan):
     assert run_check(plan, build_answers(SET_UP, revision=9, has_leader=False))[0].data["at_least"]
 
 
-@pytest.mark.parametrize(("rows", "uid"), [(EMPTY, "new"), (EMPTY, ""), (LATE, "other")])
+@pytest.mark.parametrize(
+    ("rows", "uid"),
+    [
+        pytest.param(EMPTY, "new", id="an empty cluster with a new UID"),
+        pytest.param(EMPTY, "", id="an empty cluster without a UID"),
+        pytest.param(LATE, "other", id="another cluster that is in use"),
+    ],
+)
 def test_nothing_is_counted_against_an_empty_or_foreign_cluster(plan, rows, uid):
     (figures,) = run_check(plan, build_answers(rows, revision=900, uid=uid))
     assert "created" not in figures.data

@@ -326,7 +326,15 @@ def test_objects_can_be_named_as_in_kubectl(words: str, found: list[str]) -> Non
 
 
 @pytest.mark.parametrize(
-    "words", ["secret/db", "secret/shop/bd", "db", "secret -n shpo", "-n shpo", "cm secrets -n shop"]
+    "words",
+    [
+        pytest.param("secret/db", id="a name without its namespace"),
+        pytest.param("secret/shop/bd", id="a misspelled name"),
+        pytest.param("db", id="a name without its kind"),
+        pytest.param("secret -n shpo", id="a kind in a misspelled namespace"),
+        pytest.param("-n shpo", id="a misspelled namespace"),
+        pytest.param("cm secrets -n shop", id="two kinds without a comma"),
+    ],
 )
 def test_what_is_not_found_names_the_nearest(words: str) -> None:
     file = save_snapshot((DB, build_secret()), ("pods/blog/web", build_object()))
@@ -339,10 +347,10 @@ def test_what_is_not_found_names_the_nearest(words: str) -> None:
 @pytest.mark.parametrize(
     ("form", "encoding", "code"),
     [
-        ("---\n{}---\n", "utf-8", 0),  # between document markers
-        ("{}", "utf-16", 0),  # as PowerShell saves it
-        ("{}\t\n\tx: y\n", "utf-8", 2),  # with tabs
-        ("a:\xa0b\n{}", "utf-8", 2),  # with a no-break space
+        pytest.param("---\n{}---\n", "utf-8", 0, id="between document markers"),
+        pytest.param("{}", "utf-16", 0, id="as PowerShell saves it"),
+        pytest.param("{}\t\n\tx: y\n", "utf-8", 2, id="with tabs"),
+        pytest.param("a:\xa0b\n{}", "utf-8", 2, id="with a no-break space"),
     ],
 )
 def test_an_encryption_configuration_as_it_is_saved(form: str, encoding: str, code: int) -> None:
