@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from runbook.lab.layout import make_hosts
 from tests.cluster.real.judge import eventually, servers_not_ready
 from tests.cluster.real.lab import wait
 from tests.cluster.real.writer import Writer
@@ -21,10 +22,10 @@ HALTED = 4
 DESCRIBE_HOST = """
 stat --file-system --format %T /sys/fs/cgroup
 getenforce
-grep --only-matching --max-count 1 cri-containerd- "/proc/$(pgrep --exact etcd)/cgroup"
+grep --only-matching --max-count 1 cri-containerd- "/proc/$(pgrep --exact "$0")/cgroup"
 command -v etcdctl etcdutl
 id --context | cut --delimiter : --fields 3
-for name in sshd kubelet containerd etcd; do ps -C "$name" -o label= | cut --delimiter : --fields 3; done
+for name in sshd kubelet containerd "$0"; do ps -C "$name" -o label= | cut --delimiter : --fields 3; done
 """
 SELINUX_DOMAINS = ["unconfined_t", "sshd_t", "kubelet_t", "dockerd_t", "spc_t"]
 PAUSING_MV = """#!/bin/sh
@@ -40,7 +41,7 @@ def responder(request, tmp_path_factory):
     machines = Machines()
     assert not machines.is_up, "the virtual machines are up already: `runbook lab --name vm down` ends them"
     try:
-        create_cluster(machines, nodes=request.node.get_closest_marker("nodes").args[0])
+        create_cluster(machines, request.param)
         responder = VmResponder(machines, home)
         responder.furnish()
         require_the_promised_hosts(machines)
@@ -54,9 +55,10 @@ def responder(request, tmp_path_factory):
 
 
 def require_the_promised_hosts(machines):
-    """Each has cgroup v2, SELinux with the documented domains, etcd in a scope of systemd, and none of etcd's tools."""
+    """Each has cgroup v2, SELinux with the documented domains, pods in scopes of systemd, and none of etcd's tools."""
     for host in machines.hosts:
-        description = machines.exec(host.name, ["sh", "-c", DESCRIBE_HOST]).stdout
+        server = "etcd" if host.etcd else "kube-apiserver"
+        description = machines.exec(host.name, ["sh", "-c", DESCRIBE_HOST, server]).stdout
         assert description.split() == ["cgroup2fs", "Enforcing", "cri-containerd-", *SELINUX_DOMAINS]
 
 
@@ -80,7 +82,7 @@ def require_no_recovery(report):
     assert [member["data"] for member in report["members"]] == ["intact", "intact", "intact"]
 
 
-@pytest.mark.nodes(1)
+@pytest.mark.parametrize("responder", [make_hosts(nodes=1, workers=0)], ids=["stacked"], indirect=True)
 def test_one_machine(responder):
     """The power fails as soon as runbook has recorded the swap, so whatever it has not synced by then may be lost."""
     machines = responder.lab
@@ -93,7 +95,8 @@ def test_one_machine(responder):
     machines.boot("m1")
     assert "Verified:" in responder.runbook("resume").stdout
     responder.judge("restore")
-    assert (responder.era(), responder.deployments()) == ("kept", {"kept"})
+    assert responder.era() == "kept"
+    assert responder.deployments() == {"kept"}
     restored_labels = responder.labels()  # Until `finish`, they include those of the run's own files.
     assert labels <= restored_labels
     assert not [line for line in restored_labels - labels if "/var/lib/etcd/member" in line]
@@ -102,7 +105,8 @@ def test_one_machine(responder):
     responder.seen = responder.revision_shown()
     assert "Verified:" in responder.runbook("rollback", "--discard-writes").stdout
     responder.judge("rollback")
-    assert (responder.era(), responder.deployments()) == ("lost", {"kept", "late"})
+    assert responder.era() == "lost"
+    assert responder.deployments() == {"kept", "late"}
     assert "discarded" not in responder.api.kubectl("get", "configmaps", "-o", "name")
 
     responder.runbook("finish", "--yes")
@@ -110,8 +114,9 @@ def test_one_machine(responder):
     assert responder.labels() == labels
 
 
-@pytest.mark.nodes(3)
-def test_three_machines(responder):
+@pytest.mark.parametrize("responder", [make_hosts(nodes=3, workers=0, api_hosts=1)], ids=["external"], indirect=True)
+def test_three_members(responder):
+    """One member loses its power in the middle of the swap. After the restore, all machines lose it at once."""
     machines = responder.lab
     labels, files = responder.labels(), responder.left()
     responder.back_up_and_plan_restore()
@@ -130,7 +135,8 @@ def test_three_machines(responder):
     assert machines.exec("m2", ["test", "-e", "/var/lib/etcd/member"]).returncode == 1
     assert "Verified:" in responder.runbook("resume").stdout
     responder.judge("restore")
-    assert (responder.era(), responder.deployments()) == ("kept", {"kept"})
+    assert responder.era() == "kept"
+    assert responder.deployments() == {"kept"}
     responder.runbook("finish", "--yes")
     assert responder.left() == files
     assert responder.labels() == labels
@@ -138,13 +144,13 @@ def test_three_machines(responder):
     with Writer(machines) as writer:
         wait("100 writes are acknowledged", lambda: len(writer.acknowledged) >= 100, PATIENCE)
         with ThreadPoolExecutor() as pool:
-            list(pool.map(machines.crash, ("m1", "m2", "m3")))
+            list(pool.map(machines.crash, [host.name for host in machines.hosts]))
     machines.boot_all(machines.hosts)
     report_after_boot = responder.triage_report()
-    eventually("each API server is ready", lambda: servers_not_ready(machines), PATIENCE, 5)
+    eventually("the API server is ready", lambda: servers_not_ready(machines), PATIENCE, 5)
     responder.judge("power cut")
     assert not writer.lost()
-    print(f"all {len(writer.acknowledged)} acknowledged writes are on each API server")
+    print(f"all {len(writer.acknowledged)} acknowledged writes are still there")
 
     require_no_recovery(report_after_boot)
     last_report = responder.triage_report()
