@@ -21,15 +21,15 @@ from runbook.supervisors.kubeadm.newcomer import Newcomer
 from tests.support.stored_bundles import HOST
 from tests.unit.discovery.test_mirror_pods import (
     SECRET,
-    as_run,
-    backup,
-    initialised,
-    installed,
-    kubeadms,
-    left_out,
-    main,
-    mirror,
-    other,
+    add_manifests_as_init,
+    add_manifests_as_run,
+    build_backup,
+    build_kubeadm_pod,
+    build_mirror_pod,
+    build_other_pod,
+    describe_left_out,
+    get_main_container,
+    install_manifests,
 )
 
 MAIN = ("spec", "containers", 0)
@@ -142,11 +142,11 @@ def change_value(value: object) -> object:
 
 
 def list_edits(component: str) -> list[Edit | ListEdit]:
-    pod = kubeadms(component)
+    pod = build_kubeadm_pod(component)
     edits = [Edit(name_field(pod, path), path, value) for path, value in ADDITIONS.items()]
     edits += [Edit(name_field(pod, path), path, change_value(value)) for path, value in walk(pod)]
     edits += [ListEdit(name, path, None, item) for name, (path, item) in APPENDED.items()]
-    for word in main(pod)["command"][1:]:
+    for word in get_main_container(pod)["command"][1:]:
         flag = word.partition("=")[0]
         if flag not in MEMBER_FLAGS:
             edits += [ListEdit(flag, (*MAIN, "command"), word, added) for added in (None, f"{word}0")]
@@ -166,13 +166,13 @@ EDITS = {component: list_edits(component) for component in COMPONENTS}
 
 @pytest.fixture(scope="module")
 def unedited(tmp_path_factory: pytest.TempPathFactory) -> Bundle:
-    return initialised(backup(tmp_path_factory.mktemp("backup")))
+    return add_manifests_as_init(build_backup(tmp_path_factory.mktemp("backup")))
 
 
 def replace_mirror_pod(bundle: Bundle, pod: dict) -> Bundle:
     """Return a bundle in which only this pod's manifest is new."""
     name = pod["metadata"]["name"]
-    manifest = json.dumps(mirror_pods.restore_manifest(name, mirror(pod)[1]))
+    manifest = json.dumps(mirror_pods.restore_manifest(name, build_mirror_pod(pod)[1]))
     return replace(bundle, new_manifests=(name,), lost_host=replace(bundle.lost_host, manifests=((name, manifest),)))
 
 
@@ -184,7 +184,7 @@ def install_at_old_address(bundle: Bundle, name: str) -> dict:
 def sort_volumes(pod: dict) -> dict:
     """Return the pod with the volume of each mount at the mount's own index, as kubeadm writes them."""
     volumes = {volume["name"]: volume for volume in pod["spec"]["volumes"]}
-    mounted = [volumes.pop(mount["name"]) for mount in main(pod)["volumeMounts"]]
+    mounted = [volumes.pop(mount["name"]) for mount in get_main_container(pod)["volumeMounts"]]
     return pod | {"spec": pod["spec"] | {"volumes": [*mounted, *volumes.values()]}}
 
 
@@ -193,7 +193,7 @@ def sort_volumes(pod: dict) -> dict:
 @given(draw_edits(), st.sets(st.sampled_from(["flags", "env", "host_paths", "probes", "fields"]), max_size=2))
 def test_each_random_edit_is_carried_over_or_named(unedited: Bundle, drawn, emptied_lists: set[str]) -> None:
     component, edits = drawn
-    pod = kubeadms(component)
+    pod = build_kubeadm_pod(component)
     for edit in edits:
         edit.apply(pod)
     stored = replace_mirror_pod(unedited, pod)
@@ -201,37 +201,37 @@ def test_each_random_edit_is_carried_over_or_named(unedited: Bundle, drawn, empt
     bundle = carry_over.add_listed(stored, entries)
 
     finished = sort_volumes(install_at_old_address(bundle, component))
-    warning = left_out(bundle)
+    warning = describe_left_out(bundle)
     assert [edit for edit in edits if not edit.is_in(finished) and edit.name not in warning] == []
     assert SECRET not in f"{warning} {entries}"
 
 
 def tune_etcd() -> dict:
-    pod = kubeadms("etcd", resources={"limits": {"memory": "8Gi"}})
-    main(pod)["startupProbe"]["failureThreshold"] = 240
+    pod = build_kubeadm_pod("etcd", resources={"limits": {"memory": "8Gi"}})
+    get_main_container(pod)["startupProbe"]["failureThreshold"] = 240
     pod["spec"] |= {"dnsConfig": {"nameservers": [HOST.ip]}, "terminationGracePeriodSeconds": 135}
     return pod
 
 
 def test_timing_resources_and_dns_settings_are_carried_over(tmp_path: Path) -> None:
-    bundle = initialised(backup(tmp_path, tune_etcd()))
-    etcd = installed(bundle)["etcd"]
-    assert main(etcd)["startupProbe"]["failureThreshold"] == 240
-    assert main(etcd)["resources"] == {"limits": {"memory": "8Gi"}}
+    bundle = add_manifests_as_init(build_backup(tmp_path, tune_etcd()))
+    etcd = install_manifests(bundle)["etcd"]
+    assert get_main_container(etcd)["startupProbe"]["failureThreshold"] == 240
+    assert get_main_container(etcd)["resources"] == {"limits": {"memory": "8Gi"}}
     assert etcd["spec"]["dnsConfig"] == {"nameservers": ["10.9.9.9"]}
     assert etcd["spec"]["terminationGracePeriodSeconds"] == 135
-    assert left_out(bundle) == ""
+    assert describe_left_out(bundle) == ""
 
 
 def test_a_plan_of_0_9_0_gets_only_what_it_lists(tmp_path: Path) -> None:
     pod = tune_etcd()
-    main(pod)["command"].append("--max-wals=9")
-    stored = backup(tmp_path, pod)
-    (entry,) = initialised(stored).mirrored
-    bundle = as_run(stored, (MirroredPod(entry.manifest, entry.checksum, flags=("--max-wals",)),))
-    assert yaml.safe_load(bundle.pods["etcd"].text) == kubeadms("etcd", "--max-wals=9")
-    assert "startupProbe" in left_out(bundle)
-    assert "container.resources" in left_out(bundle)
+    get_main_container(pod)["command"].append("--max-wals=9")
+    stored = build_backup(tmp_path, pod)
+    (entry,) = add_manifests_as_init(stored).mirrored
+    bundle = add_manifests_as_run(stored, (MirroredPod(entry.manifest, entry.checksum, flags=("--max-wals",)),))
+    assert yaml.safe_load(bundle.pods["etcd"].text) == build_kubeadm_pod("etcd", "--max-wals=9")
+    assert "startupProbe" in describe_left_out(bundle)
+    assert "container.resources" in describe_left_out(bundle)
 
 
 @pytest.mark.parametrize(
@@ -243,15 +243,15 @@ def test_a_plan_of_0_9_0_gets_only_what_it_lists(tmp_path: Path) -> None:
     ],
 )
 def test_a_probe_keeps_its_timing_and_asks_where_etcd_listens(unedited: Bundle, urls, is_flag_listed, port) -> None:
-    pod = kubeadms("etcd")
-    main(pod)["command"].remove("--listen-metrics-urls=http://127.0.0.1:2381")
-    main(pod)["command"].append(f"--listen-metrics-urls={urls}")
-    main(pod)["livenessProbe"]["httpGet"]["port"] = 2399
-    main(pod)["livenessProbe"]["timeoutSeconds"] = 60
+    pod = build_kubeadm_pod("etcd")
+    get_main_container(pod)["command"].remove("--listen-metrics-urls=http://127.0.0.1:2381")
+    get_main_container(pod)["command"].append(f"--listen-metrics-urls={urls}")
+    get_main_container(pod)["livenessProbe"]["httpGet"]["port"] = 2399
+    get_main_container(pod)["livenessProbe"]["timeoutSeconds"] = 60
     stored = replace_mirror_pod(unedited, pod)
     (entry,) = carry_over.list_available(stored)
     bundle = carry_over.add_listed(stored, [entry if is_flag_listed else replace(entry, flags=())])
-    probe = main(install_at_old_address(bundle, "etcd"))["livenessProbe"]
+    probe = get_main_container(install_at_old_address(bundle, "etcd"))["livenessProbe"]
     assert probe["httpGet"]["port"] == port
     assert probe["timeoutSeconds"] == 60
 
@@ -259,9 +259,11 @@ def test_a_probe_keeps_its_timing_and_asks_where_etcd_listens(unedited: Bundle, 
 def test_a_probe_that_only_another_control_plane_had_is_named(tmp_path: Path) -> None:
     labels = {"node-role.kubernetes.io/control-plane": ""}
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "m2", "uid": "uid-m2", "labels": labels}}
-    pod = json.loads(json.dumps(kubeadms("kube-apiserver")).replace(HOST.ip, "10.0.1.77"))
-    main(pod)["startupProbe"]["failureThreshold"] = 240
-    warning = left_out(initialised(backup(tmp_path, ("minions/m2", node), mirror(pod, "m2"))))
+    pod = json.loads(json.dumps(build_kubeadm_pod("kube-apiserver")).replace(HOST.ip, "10.0.1.77"))
+    get_main_container(pod)["startupProbe"]["failureThreshold"] = 240
+    warning = describe_left_out(
+        add_manifests_as_init(build_backup(tmp_path, ("minions/m2", node), build_mirror_pod(pod, "m2")))
+    )
     assert "startupProbe.failureThreshold" in warning
     assert "httpGet" not in warning, "each host's probe asks its own address"
 
@@ -275,6 +277,6 @@ def test_a_probe_that_only_another_control_plane_had_is_named(tmp_path: Path) ->
     ],
 )
 def test_a_list_of_addresses_stays_whole(name: str, value: str, wanted: str) -> None:
-    pod = json.dumps(other(env=[{"name": name, "value": value}]))
+    pod = json.dumps(build_other_pod(env=[{"name": name, "value": value}]))
     moved = hand_edits.move_to_host(pod, ("m1", "10.0.1.10"), ("m2", "10.0.1.11"), with_flags=True)
-    assert main(json.loads(moved))["env"][0]["value"] == wanted
+    assert get_main_container(json.loads(moved))["env"][0]["value"] == wanted
