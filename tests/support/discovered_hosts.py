@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -214,6 +215,16 @@ class Machines:
 def cluster(**changes: Mapping[str, object]) -> list[Machine]:
     """Three healthy machines; ``changes`` by name."""
     return [Machine(name, **changes.get(name, {})) for name in IPS]  # type: ignore[arg-type]
+
+
+def report_stray_manifest(*, path: str, text: str) -> list[str]:
+    """Return the lines for ``Machine.more`` that report a manifest outside the kubelet's directory."""
+    return [f"stray {path}", f"stray-text {base64.b64encode(text.encode()).decode()}"]
+
+
+def report_backup(*, path: str, size: int = 12 * 2**20, modified: int = 1775743200) -> str:
+    """Return the line for ``Machine.backups`` that reports a backup file on the host."""
+    return f"file {modified} {size} {path}\n"
 
 
 def places(machines: Sequence[Machine]) -> list[Node]:

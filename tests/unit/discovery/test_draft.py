@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import random
 import shlex
@@ -30,6 +29,8 @@ from tests.support.discovered_hosts import (
     draft_plan,
     json_of,
     places,
+    report_backup,
+    report_stray_manifest,
     seen_of,
     survey,
     with_edited_manifest,
@@ -56,10 +57,6 @@ def require_texts_with(datum: str, texts: Iterable[str]) -> list[str]:
     return found
 
 
-def report_stray_manifest(*, path: str, text: str) -> list[str]:
-    return [f"stray {path}", f"stray-text {base64.b64encode(text.encode()).decode()}"]
-
-
 def report_tool(name: str, *, path: str) -> str:
     return f"tool {name} {path}"
 
@@ -70,10 +67,6 @@ def report_distribution_file(path: str) -> str:
 
 def report_active_service(name: str) -> str:
     return f"service {name} active"
-
-
-def report_backup(*, path: str, size: int, modified: int) -> str:
-    return f"file {modified} {size} {path}\n"
 
 
 def report_lock(*, run: str, holder: str, now: int, last_sign_of_life: int) -> str:

@@ -27,7 +27,7 @@ from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
 from tests.support.cron_backups import write
-from tests.support.discovered_hosts import Machines, cluster
+from tests.support.discovered_hosts import Machines, cluster, report_backup, report_stray_manifest
 from tests.support.driver import discovery
 from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.support.errors import next_steps
@@ -54,15 +54,6 @@ def report_file_head(*, first: str, magic: str = "00000000", tar: str = "", is_b
     if is_binary is not None:
         lines.append(f"binary {int(is_binary)}")
     return "\n".join(lines)
-
-
-def report_backup(*, path: str) -> str:
-    modified, size = 1775743200, 12 * 2**20
-    return f"file {modified} {size} {path}\n"
-
-
-def report_stray_manifest(*, path: str, text: str) -> list[str]:
-    return [f"stray {path}", f"stray-text {base64.b64encode(text.encode()).decode()}"]
 
 
 def report_kubelet_settings(*, path: str, text: str) -> str:
