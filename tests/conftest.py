@@ -91,6 +91,20 @@ def _own_state(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
         yield
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _no_cloud_credentials(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """No test inherits the developer's keys, profiles or endpoints for AWS, Google Cloud or Azure."""
+    with pytest.MonkeyPatch.context() as patch:
+        for name in os.environ.keys() - {"AWS_EC2_METADATA_DISABLED"}:
+            if name.startswith(("AWS_", "AZURE_", "GOOGLE_")) or name in ("IDENTITY_ENDPOINT", "SERVICE_ACCOUNT"):
+                patch.delenv(name)
+        # Without these variables, the clients would read their default files in the developer's home directory.
+        missing_file = tmp_path_factory.mktemp("cloud") / "missing"
+        for name in ("AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE", "GOOGLE_APPLICATION_CREDENTIALS"):
+            patch.setenv(name, str(missing_file))
+        yield
+
+
 @pytest.fixture(autouse=True)
 def _golden_file(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> None:
     golden.begin(request.node, tmp_path_factory.getbasetemp())

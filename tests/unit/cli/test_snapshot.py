@@ -22,6 +22,7 @@ from runbook.base.text import rfc3339
 from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SUFFIX, Sidecar
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
+from tests.integration.stores.servers import closed_port
 from tests.support.driver.process import ProcessDriver
 from tests.support.golden import golden
 from tests.support.snapshot_file import keyspace, snapshot
@@ -285,17 +286,18 @@ def test_no_secret_that_was_mistyped_is_repeated(responder: StoreKeeper, words: 
 def test_metrics_report_a_failure_if_the_store_cannot_be_opened(responder: StoreKeeper) -> None:
     metrics = responder.home / "store" / "metrics"
     metrics.mkdir()
-    responder.write(metrics=str(metrics), store={"url": "s3://bucket/x"})
-    os.environ.pop("AWS_PROFILE", None)
-    process = subprocess.run(
-        [sys.executable, "-m", "runbook", "snapshot", "save", str(responder.plan)],
-        env={**os.environ, "AWS_PROFILE": "nobody", "HOME": str(responder.home)},
-        capture_output=True,
-        text=True,
-        timeout=60,
-        check=False,
-    )
+    with closed_port() as port:
+        responder.write(metrics=str(metrics), store={"url": "s3://bucket/x", "endpoint": f"http://127.0.0.1:{port}"})
+        process = subprocess.run(
+            [sys.executable, "-m", "runbook", "snapshot", "save", str(responder.plan)],
+            env={**os.environ, "AWS_PROFILE": "nobody", "HOME": str(responder.home)},
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=False,
+        )
     assert process.returncode == 3, process.stderr
+    assert "no profile nobody" in process.stderr
     text = (metrics / "runbook_snapshot_prod.prom").read_text()
     assert 'runbook_snapshot_last_run_success{cluster="prod"} 0\n' in text
 
