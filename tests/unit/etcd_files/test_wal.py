@@ -284,23 +284,39 @@ def test_a_file_of_another_member_is_corruption() -> None:
     assert log.node_id == NODE
 
 
+def encode_next_record(kind: int, data: bytes) -> bytes:
+    """Return a record whose checksum continues the log of ``build_whole_log``."""
+    files, _ = build_whole_log()
+    return records.encode_record(kind, data, files.crc)[0]
+
+
 @pytest.mark.parametrize(
-    "garbage",
+    ("garbage", "reason"),
     [
-        pytest.param((2**55).to_bytes(8, "little"), id="a huge length"),
-        pytest.param(b"\xff" * 64, id="all bits set"),
-        pytest.param((16).to_bytes(8, "little") + b"\xff" * 16, id="a frame that holds no record"),
-        pytest.param(records.encode_record(77, b"", 0)[0], id="an unknown record with a wrong checksum"),
+        pytest.param((2**55).to_bytes(8, "little"), f"{2**55} bytes", id="a huge length"),
+        pytest.param(b"\xff" * 64, "not a valid etcd message", id="all bits set"),
         pytest.param(
-            records.encode_record(records.ENTRY, proto((2, 2), (3, 99)), 0)[0], id="an entry with a wrong checksum"
+            (16).to_bytes(8, "little") + b"\xff" * 16, "not a valid etcd message", id="a frame that holds no record"
+        ),
+        pytest.param(
+            records.encode_record(records.ENTRY, proto((2, 2), (3, 41)), 0)[0],
+            "wrong checksum",
+            id="the next entry with a wrong checksum",
+        ),
+        pytest.param(encode_next_record(77, b""), "unknown type 77", id="a record of an unknown type"),
+        pytest.param(
+            encode_next_record(records.ENTRY, proto((2, 2), (3, 99))),
+            "entry 99 comes after entry 40",
+            id="an entry far ahead of the log",
         ),
     ],
 )
-def test_garbage_at_the_end_is_corruption(garbage: bytes) -> None:
+def test_garbage_at_the_end_is_corruption(garbage: bytes, reason: str) -> None:
     files, expected = build_whole_log()
     log = read({files.name: files.files[files.name] + garbage + ZEROS})
     assert log.end == expected.end
     assert log.tail is LogTail.CORRUPT
+    assert reason in log.why
 
 
 def test_a_gap_between_entries_is_corruption() -> None:
