@@ -198,18 +198,22 @@ def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
 
 def test_a_plan_with_numbers_of_5000_digits_is_refused(tmp_path: Path) -> None:
     good = (Path(__file__).parents[3] / "plans/ha.yaml").read_text()
+    file = tmp_path / "p.yaml"
+
+    def list_errors(text: str) -> list[Any]:
+        file.write_text(text)
+        problems = run_within_limits(partial(planfile.validate, file))
+        return [problem for problem in problems if not problem.warning]
+
+    assert list_errors(good) == []
     changes = {
-        "nothing": ("apiVersion: runbook/v1", "apiVersion: runbook/v1"),
-        "a timeout": ("\nspec:\n", f"\nspec:\n  timeouts: {{stop: {NINES}s}}\n"),
-        "the bump": ("\nspec:\n", f"\nspec:\n  cluster: {{bumpRevision: {NINES}}}\n"),
-        "the owner": ("\nspec:\n", f"\nspec:\n  restore: {{owner: '{NINES}:{NINES}'}}\n"),
+        "a timeout": ("stop: 120s", f"stop: {NINES}s"),
+        "the bump": ("markCompacted: true", f"bumpRevision: {NINES}"),
+        "the owner": ("owner: keep", f"owner: '{NINES}:{NINES}'"),
         "a port": (":2380", f":{NINES}"),
     }
     for name, (old, new) in changes.items():
-        file = tmp_path / "p.yaml"
-        file.write_text(good.replace(old, new))
-        problems = run_within_limits(partial(planfile.validate, file))
-        assert old == new or [p for p in problems if not p.warning], name
+        assert list_errors(good.replace(old, new)), name
 
 
 # Findings and probes.
@@ -252,12 +256,16 @@ def assert_no_check_fails_itself(checks, nodes, reply):
         assert all(len(finding.saw) < 5000 for finding in check.judge(made, inputs, answers))
 
 
+def has_local_work(check: Check) -> bool:
+    return is_slow(check) or bool(check.local_commands(plan(3), RunInputs("x")))
+
+
 @pytest.mark.sampled
-@pytest.mark.parametrize("check", all_checks("preflight"), ids=lambda c: c.id())
+@pytest.mark.parametrize(
+    "check", [check for check in all_checks("preflight") if not has_local_work(check)], ids=lambda c: c.id()
+)
 def test_no_check_fails_itself_by_what_hosts_say(check: Any) -> None:
     """Whatever hosts answer is a finding with the check's own words, or none; no internal error, and quickly."""
-    if is_slow(check) or check.local_commands(plan(3), RunInputs("x")):
-        return
     for text in ODD:
         run_within_limits(
             lambda text=text: assert_no_check_fails_itself([check], 3, lambda _: Result(0, text, text[:100])),
