@@ -399,17 +399,35 @@ def test_names_and_tickets_are_pinned() -> None:
 
 
 WARNED = [
-    ({"nodes": THREE[:2]}, "spec.nodes"),
-    ({"cluster": {"markCompacted": False, "bumpRevision": 0}}, "spec.cluster.markCompacted"),
-    ({"cluster": {"token": "fixed"}}, "spec.cluster.token"),
-    ({"snapshot": {"from": "x", "identityFile": "k"}}, "spec.snapshot.identityFile"),
-    ({"snapshot": {"from": "x", "allowMissingTrailer": True}}, "spec.snapshot.allowMissingTrailer"),
-    ({"snapshot": {"from": "x", "allowMissingTrailer": True, "sha256": "0" * 64}}, "spec.snapshot.allowMissingTrailer"),
-    ({"timeouts": {"stop": "29s"}}, "spec.timeouts.stop"),
-    ({"ssh": {"user": "ops", "sudo": "never"}}, "spec.ssh.sudo"),
-    ({"nodes": [*THREE[:2], {**THREE[2], "peerURLs": ["http://a:2380"]}]}, "spec.nodes[2].peerURLs[0]"),
-    ({"nodes": [*THREE[:2], {**THREE[2], "peerURLs": ["https://127.0.0.1:2380"]}]}, "spec.nodes[2].peerURLs[0]"),
-]  # fmt: skip
+    pytest.param({"nodes": THREE[:2]}, "spec.nodes", id="two members"),
+    pytest.param({"cluster": {"markCompacted": False, "bumpRevision": 0}}, "spec.cluster.markCompacted", id="no bump"),
+    pytest.param({"cluster": {"token": "fixed"}}, "spec.cluster.token", id="a fixed token"),
+    pytest.param(
+        {"snapshot": {"from": "x", "identityFile": "k"}}, "spec.snapshot.identityFile", id="a key for a plain file"
+    ),
+    pytest.param(
+        {"snapshot": {"from": "x", "allowMissingTrailer": True}},
+        "spec.snapshot.allowMissingTrailer",
+        id="a missing trailer is allowed",
+    ),
+    pytest.param(
+        {"snapshot": {"from": "x", "allowMissingTrailer": True, "sha256": "0" * 64}},
+        "spec.snapshot.allowMissingTrailer",
+        id="a missing trailer with a checksum",
+    ),
+    pytest.param({"timeouts": {"stop": "29s"}}, "spec.timeouts.stop", id="a short timeout"),
+    pytest.param({"ssh": {"user": "ops", "sudo": "never"}}, "spec.ssh.sudo", id="a user without sudo"),
+    pytest.param(
+        {"nodes": [*THREE[:2], {**THREE[2], "peerURLs": ["http://a:2380"]}]},
+        "spec.nodes[2].peerURLs[0]",
+        id="a peer without TLS",
+    ),
+    pytest.param(
+        {"nodes": [*THREE[:2], {**THREE[2], "peerURLs": ["https://127.0.0.1:2380"]}]},
+        "spec.nodes[2].peerURLs[0]",
+        id="a peer on the loopback",
+    ),
+]
 
 
 @pytest.mark.parametrize(("change", "path"), WARNED)
