@@ -23,6 +23,7 @@ from runbook.engine.probing import ask_once
 from runbook.guidance.stakes import accepted_stakes, latest_stakes
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.plan import Plan
+from runbook.model.reason import NO_ANSWER_IN_TIME
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
 from runbook.model.states import ProbeVerdict, answers_with
 from runbook.model.step import RunInputs, Target
@@ -53,12 +54,13 @@ class DiscardedWrites:
     def describe(self) -> str:
         """Return the sentences for the question."""
         if self.revisions is None:
-            return "runbook could not count these writes."
-        written = f"etcd has recorded {plural(self.revisions, 'write')} since then."
-        if not self.revisions:
+            written = "runbook could not count these writes."
+        elif self.revisions:
+            written = f"etcd has recorded {plural(self.revisions, 'write')} since then."
+        else:
             written = "Nothing was written so far."
         if self.loss is None:
-            return f"{written} runbook could not compare the objects."
+            return written if self.revisions is None else f"{written} runbook could not compare the objects."
         if self.objects and self.objects.unfinished_jobs:  # only the keys of the returning data are read
             unknown = "It is unknown which Jobs have finished in the data that returns; those do not run again."
             return f"{written} {unknown}"
@@ -95,7 +97,8 @@ def _is_data_replaced(plan: Plan, inputs: RunInputs, history: RunHistory, hosts:
     inputs = replace(inputs, generation=history.generation)
     probe = procedure_of_run(history.header).probe_data_is_from_this_run
     probes = {node.name: probe(Target(plan, inputs, node)) for node in plan.members if node.name not in inputs.absent}
-    return bool(answers_with(ask_once(hosts, probes), ProbeVerdict.NO))
+    objections = answers_with(ask_once(hosts, probes), ProbeVerdict.NO)
+    return any(not answer.find_reason(NO_ANSWER_IN_TIME) for answer in objections.values())
 
 
 def _assess(plan: Plan, inputs: RunInputs, history: RunHistory, writes: DiscardedWrites) -> Assessment:

@@ -12,6 +12,7 @@ from runbook.comparison.stamps import Stamp
 from runbook.model.generation import FIRST_GENERATION, Generation
 from runbook.model.stakes import ServiceLevel
 from runbook.model.step import Command, Result
+from runbook.model.time_limit import TIMED_OUT
 from runbook.operate.consent import discarded_writes
 from runbook.operate.consent.discarded_writes import DiscardedWrites, assess_rollback, count_discarded
 from runbook.procedures.etcd import scripts
@@ -127,22 +128,24 @@ def test_a_member_without_a_leader_does_not_show_that_the_silent_ones_took_no_wr
     ("unfinished_jobs", "is_said"),
     [pytest.param([b"/registry/jobs/a/b"], True, id="a Job differs"), pytest.param([], False, id="no Job differs")],
 )
-def test_the_question_says_that_the_state_of_the_returning_jobs_is_unknown(unfinished_jobs, is_said):
+@pytest.mark.parametrize("revisions", [pytest.param(9, id="counted"), pytest.param(None, id="not counted")])
+def test_the_question_says_that_the_state_of_the_returning_jobs_is_unknown(revisions, unfinished_jobs, is_said):
     changes = Changes(changed=[b"/registry/secrets/a/c", *unfinished_jobs], unfinished_jobs=unfinished_jobs)
-    assert ("It is unknown which Jobs" in DiscardedWrites(9, changes).describe()) == is_said
+    assert ("It is unknown which Jobs" in DiscardedWrites(revisions, changes).describe()) == is_said
 
 
 @pytest.mark.parametrize(
-    ("objection", "counts"),
+    ("about_the_data", "counts"),
     [
-        pytest.param("", True, id="the data is from this run"),
-        pytest.param("the data has been replaced", False, id="a later restore has replaced the data"),
+        pytest.param(Result(0, ""), True, id="the data is from this run"),
+        pytest.param(Result(TIMED_OUT), True, id="the question about the data times out"),
+        pytest.param(Result(0, "the data has been replaced"), False, id="a later restore has replaced the data"),
     ],
 )
-def test_the_bump_of_a_later_restore_is_not_counted_as_writes(objection, counts):
+def test_the_bump_of_a_later_restore_is_not_counted_as_writes(about_the_data, counts):
     def answer(command):
         is_about_the_data = scripts.DATA_REPLACED in command.unmasked_argv()
-        return Result(0, objection if is_about_the_data else format_listing(revision=570 + 4321))
+        return about_the_data if is_about_the_data else Result(0, format_listing(revision=570 + 4321))
 
     hosts = SimpleNamespace(ask=lambda asks: {host: list(map(answer, commands)) for host, commands in asks.items()})
     history = RunHistory(PROCEDURE.effects, generation=Generation(1, revision=70, bump=500))
