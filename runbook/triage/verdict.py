@@ -40,7 +40,7 @@ _NO_KUBECONFIG = "own-kubeconfig"
 _USUAL_GAPS = {
     "requests": "a test write, the Nodes",
     "endpoint": "the API's endpoint",
-    _NO_KUBECONFIG: "your kubeconfig, because the hosts have no ~/.kube/config",
+    _NO_KUBECONFIG: "your kubeconfig (the login has no ~/.kube/config)",
     "etcd-metrics": "etcd's metrics",
     "kernel-log": "the kernel's log",
     "recent-writes": "values written since the last compaction",
