@@ -103,9 +103,16 @@ def test_the_markers_decide_which_tests_a_part_has(suite_file):
 
 
 @pytest.mark.slow
-def test_a_marker_whose_parameters_no_case_has_is_refused(suite_file):
-    suite_file.write_text(MARKED_SUITE.format(colour="blue"))
-    with pytest.raises(SystemExit, match="blue"):
+@pytest.mark.parametrize(
+    "suite",
+    [
+        pytest.param(MARKED_SUITE.format(colour="blue"), id="no-case-has-the-parameters"),
+        pytest.param(MARKED_SUITE.format(colour="red").replace("mark.long", "mark.slow"), id="the-tests-run-in-ci"),
+    ],
+)
+def test_a_marker_that_applies_to_no_long_test_is_refused(suite, suite_file):
+    suite_file.write_text(suite)
+    with pytest.raises(SystemExit, match="apply to no long test"):
         collect([str(suite_file)])
 
 

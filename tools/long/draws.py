@@ -33,9 +33,10 @@ def draws_of(item: pytest.Item) -> list[Draw]:
 
 
 def find_empty_draws(items: Sequence[pytest.Item]) -> list[Draw]:
-    """Return the draws whose marker names parameters that no case has."""
+    """Return the draws that have no long test, for example because their marker names parameters that no case has."""
     named = {draw for item in items for draw, _ in _read_markers(item)}
-    filled = {draw for item in items for draw in draws_of(item)}
+    long_items = [item for item in items if targets.target_of(item) in (targets.LONG, targets.REAL)]
+    filled = {draw for item in long_items for draw in draws_of(item)}
     return sorted(named - filled)
 
 

@@ -70,7 +70,7 @@ def _choose_draws(draws: Sequence[Draw], seed: int) -> list[Draw]:
     taken = [draw for draw in draws if not draw.group]
     for group, count in GROUPS.items():
         if members := sorted(draw for draw in draws if draw.group == group):
-            taken += seeds.random_for(group, seed).sample(members, count)
+            taken += seeds.random_for(group, seed).sample(members, min(count, len(members)))
     return taken
 
 

@@ -76,7 +76,7 @@ class Listing:
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
         if empty := find_empty_draws(session.items):
-            raise pytest.UsageError(f"a marker `gate` names parameters that no case has: {empty}")
+            raise pytest.UsageError(f"these markers `gate` apply to no long test: {empty}")
         # In this order, the real cluster need not boot again for a scenario that wants it as kubeadm made it.
         items = sorted(session.items, key=lambda item: not item.get_closest_marker("never_restored"))
         found = [

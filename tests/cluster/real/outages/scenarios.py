@@ -14,17 +14,18 @@ from tests.support.driver.real import RealDriver
 
 pytestmark = pytest.mark.real
 RESTORES = ("survivor", "point-in-time", "snapshot")
-IN_THE_GATE = ("manifest-copy-wins", "kubelet-disabled", "token-key-differs")
+OUTAGES = {outage.name: outage for outage in outages()}
+IN_THE_GATE = (OUTAGES["manifest-copy-wins"], OUTAGES["kubelet-disabled"], OUTAGES["token-key-differs"])
 
 
 def build_case(outage: Outage):
     marks = [pytest.mark.nodes(outage.nodes)]
-    if outage.name in IN_THE_GATE:
+    if outage in IN_THE_GATE:
         marks.append(pytest.mark.gate("real", group="incidents", most=1))
     return pytest.param(outage, id=outage.name, marks=marks)
 
 
-@pytest.mark.parametrize("outage", [build_case(outage) for outage in outages()])
+@pytest.mark.parametrize("outage", [build_case(outage) for outage in OUTAGES.values()])
 def test_outage(responder: RealDriver, outage: Outage, monkeypatch: pytest.MonkeyPatch) -> None:
     """A worker is named only if the fault is on it."""
     monkeypatch.setenv("COLUMNS", "80")
