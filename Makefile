@@ -157,11 +157,9 @@ real-up: setup tools ## boot the real cluster, and keep it between runs of make 
 real-down: setup ## remove the real cluster
 	$(BIN)/python -m tests.cluster.real down
 
-VM_SCENARIOS = one_machine three_members
-test-vm: setup tools ## restore and cut the power on emulated machines with SELinux (needs root and micromamba)
-	$(if $(filter-out $(VM_SCENARIOS),$(S)),$(error S=$(S) is no scenario; the scenarios are: $(VM_SCENARIOS)))
+test-vm: setup tools ## restore and cut the power on an emulated machine with SELinux (needs root and micromamba)
 	@sh tools/packages.sh qemu-system-x86_64:qemu-system-x86 qemu-img:qemu-utils mmdebstrap:mmdebstrap mke2fs:e2fsprogs ip:iproute2 pgrep:procps
-	$(BIN)/pytest -v -s -m vm --target test-vm $(addprefix tests/cluster/vm/test_machines.py::test_,$(or $(S),$(VM_SCENARIOS)))
+	$(BIN)/pytest -v -s -m vm --target test-vm tests/cluster/vm
 
 dist: setup ## build a release in dist/: wheel, source, one-file programs, SBOM, checksums (2 minutes)
 	$(BIN)/python -m tools.dist

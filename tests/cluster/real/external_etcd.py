@@ -21,15 +21,14 @@ KUBELET = {
     "address": "127.0.0.1",
     "containerRuntimeEndpoint": "unix:///run/containerd/containerd.sock",
     "staticPodPath": "/etc/kubernetes/manifests",
+    "cgroupDriver": "cgroupfs",
     "failSwapOn": False,
     "failCgroupV1": False,
     "oomScoreAdj": 0,
 }
 
 
-def set_up(
-    lab: Lab, cluster: dict[str, Any], kubeadm: Callable[..., None], cgroup_driver: str = "cgroupfs"
-) -> dict[str, Any]:
+def set_up(lab: Lab, cluster: dict[str, Any], kubeadm: Callable[..., None]) -> dict[str, Any]:
     """Start the members. Return the key `etcd` of the control planes' ClusterConfiguration."""
     first = lab.nodes[0]
     for host in lab.nodes:
@@ -44,7 +43,7 @@ def set_up(
         if host != first:
             lab.exec(host.name, ["rm", f"{PKI}/etcd/ca.key"], check=True)
         kubeadm(lab, host, "init phase etcd local", config)
-        _write(lab, host, CONFIG, yaml.safe_dump(KUBELET | {"cgroupDriver": cgroup_driver}))
+        _write(lab, host, CONFIG, yaml.safe_dump(KUBELET))
         _write(lab, host, STANDALONE, f"[Service]\nExecStart=\nExecStart=/usr/bin/kubelet --config={CONFIG}\n")
         lab.exec(host.name, ["sh", "-ec", "systemctl daemon-reload; systemctl restart kubelet"], check=True)
     files = {"caFile": "etcd/ca.crt", "certFile": "apiserver-etcd-client.crt", "keyFile": "apiserver-etcd-client.key"}
@@ -56,7 +55,6 @@ def set_up(
 def _config(lab: Lab, host: Host, cluster: dict[str, Any]) -> list[dict[str, Any]]:
     peer, client = f"https://{host.ip}:2380", f"https://{host.ip}:2379"
     flags = {
-        **{flag["name"]: flag["value"] for flag in cluster["etcd"]["local"].get("extraArgs", ())},
         "initial-cluster": ",".join(f"{name(one)}=https://{one.ip}:2380" for one in lab.nodes),
         "initial-cluster-state": "new",
         "name": name(host),

@@ -17,7 +17,7 @@ from tests.cluster.real.building import COMPONENTS, PAUSE_IMAGE, Parts
 from tests.cluster.real.cluster import said
 from tests.cluster.real.disks import FILES as REAL_HOST_FILES
 
-HOSTS = make_hosts(nodes=3, workers=0, api_hosts=1)
+HOSTS = make_hosts(nodes=1, workers=0)
 FURNISH = Path(__file__).with_name("furnish.sh")
 KUBELET_UNIT = REAL_HOST_FILES / "kubelet.service"
 PROGRAMS = ("kubeadm", "kubelet", "kubectl", "crictl")

@@ -131,7 +131,7 @@ class Machines(Lab):
             command += ["-accel", accelerator, "-cpu", "host"]
         else:
             command += ["-accel", "tcg,thread=multi,tb-size=1024", "-cpu", "Nehalem"]
-        command += ["-smp", "2", "-m", "3072"] if host.api else ["-smp", "1", "-m", "1536"]
+        command += ["-smp", "2", "-m", "3072"]
         command += ["-kernel", f"{built}/kernel", "-initrd", f"{built}/initramfs", "-append", " ".join(kernel_options)]
         command += ["-serial", f"file:{self._console(host)}", "-device", "virtio-rng-pci"]
         command += ["-netdev", f"tap,id=cable,ifname={host.link},script=no,downscript=no"]

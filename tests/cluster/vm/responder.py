@@ -69,7 +69,7 @@ class VmResponder(RealDriver):
         """Fail unless the cluster works, and unless a watch from before the last outage gets an answer."""
         seconds = judge(self.lab, datetime.datetime.now(datetime.UTC), PATIENCE)
         print(f"after the {after}, the cluster passed all questions in {sum(seconds.values()):.0f} s")
-        for host in self.lab.api_hosts:
+        for host in self.lab.hosts:
             assert not watch_from(self.lab, host, self.seen)
 
     def labels(self) -> set[str]:
