@@ -1,6 +1,7 @@
 """The gate and the soak repeat with a seed, and count only what has passed."""
 
 import json
+import re
 from dataclasses import asdict
 from types import SimpleNamespace
 
@@ -28,16 +29,35 @@ def test_dies(): os._exit(0)
 """
 MARKED_SUITE = """
 import pytest
-pytestmark = pytest.mark.long
-@pytest.mark.gate("labs", only={{"colour": "{colour}"}})
+@pytest.mark.long
+@pytest.mark.gate("labs", only={"colour": "green"})
 @pytest.mark.parametrize("colour", ["red", "green"])
 def test_colours(colour): pass
+@pytest.mark.long
 @pytest.mark.gate("labs")
 class TestClass:
     def test_method(self): pass
 @pytest.mark.costly
 def test_costly(): pass
+@pytest.mark.long
 def test_unmarked(): pass
+"""
+MISTAKES = """
+@pytest.mark.gate("labs")
+def test_not_long(): pass
+@pytest.mark.long
+@pytest.mark.gate("labs", only={"colour": "green"})
+@pytest.mark.parametrize("color", ["green"])
+def test_other_parameter(color): pass
+@pytest.mark.long
+@pytest.mark.gate
+def test_no_part(): pass
+@pytest.mark.long
+@pytest.mark.gate("labs", max=2)
+def test_unknown_option(): pass
+@pytest.mark.long
+@pytest.mark.gate("labs", most=0)
+def test_no_case(): pass
 """
 
 
@@ -96,24 +116,19 @@ def test_a_marker_with_an_unknown_name_is_refused(draw):
 
 @pytest.mark.slow
 def test_the_markers_decide_which_tests_a_part_has(suite_file):
-    suite_file.write_text(MARKED_SUITE.format(colour="green"))
+    suite_file.write_text(MARKED_SUITE)
     cases = collect([str(suite_file)])
     assert [case.name for case in parts.chosen("labs", cases, 1)] == ["colours[green]", "TestClass::test_method"]
     assert [case.name for case in parts.chosen("samples", cases, 1)] == ["costly"]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "suite",
-    [
-        pytest.param(MARKED_SUITE.format(colour="blue"), id="no-case-has-the-parameters"),
-        pytest.param(MARKED_SUITE.format(colour="red").replace("mark.long", "mark.slow"), id="the-tests-run-in-ci"),
-    ],
-)
-def test_a_marker_that_applies_to_no_long_test_is_refused(suite, suite_file):
-    suite_file.write_text(suite)
-    with pytest.raises(SystemExit, match="apply to no long test"):
+def test_each_test_with_a_wrong_marker_is_named_even_beside_correct_ones(suite_file):
+    suite_file.write_text(MARKED_SUITE + MISTAKES)
+    with pytest.raises(SystemExit) as refusal:
         collect([str(suite_file)])
+    named = re.findall(r"::test_(\w+):", str(refusal.value))
+    assert named == ["not_long", "other_parameter", "no_part", "unknown_option", "no_case"]
 
 
 def test_the_soak_draws_each_test_once_and_gives_each_file_a_turn():

@@ -12,6 +12,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import pytest
+
 from tests.cluster.real.__main__ import SCENARIOS
 from tests.cluster.real.building import NEWEST
 from tests.support import targets
@@ -102,6 +104,8 @@ def _listed(paths: Sequence[str]) -> list[dict]:
     with tempfile.NamedTemporaryFile() as file:
         argv, env = [*PYTEST, "--collect-only", "-qq", *paths], {**os.environ, LISTING: file.name}
         done = subprocess.run(argv, cwd=ROOT, env=env, capture_output=True, text=True, check=False)
+        if done.returncode == pytest.ExitCode.USAGE_ERROR:
+            raise SystemExit(done.stderr.strip())
         if done.returncode:
             raise SystemExit(f"pytest cannot collect the tests:\n{done.stdout[-4000:]}{done.stderr}")
         return json.loads(Path(file.name).read_text())

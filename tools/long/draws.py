@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
@@ -12,6 +13,7 @@ from tests.support import targets
 SAMPLES = {"costly": 2, "sampled": 4}
 """How many tests with each of these markers the part `samples` draws from a file."""
 MARKERS = ("gate", *SAMPLES)
+OPTIONS = ("most", "only", "group")
 
 
 @dataclass(frozen=True, order=True)
@@ -29,24 +31,42 @@ class Draw:
 
 
 def draws_of(item: pytest.Item) -> list[Draw]:
-    return [draw for draw, applies in _read_markers(item) if applies]
-
-
-def find_empty_draws(items: Sequence[pytest.Item]) -> list[Draw]:
-    """Return the draws that have no long test, for example because their marker names parameters that no case has."""
-    named = {draw for item in items for draw, _ in _read_markers(item)}
-    long_items = [item for item in items if targets.target_of(item) in (targets.LONG, targets.REAL)]
-    filled = {draw for item in long_items for draw in draws_of(item)}
-    return sorted(named - filled)
-
-
-def _read_markers(item: pytest.Item) -> Iterator[tuple[Draw, bool]]:
-    """Yield the draw of each marker, and whether this case has the parameters that the marker names."""
+    """Return the draws that have this case. Its markers must be well-formed."""
     file = item.nodeid.partition("::")[0]
-    for name, most in SAMPLES.items():
-        if item.get_closest_marker(name):
-            yield Draw(file, "samples", most, only=name), True
+    draws = [Draw(file, "samples", most, only=name) for name, most in SAMPLES.items() if item.get_closest_marker(name)]
     for marker in item.iter_markers("gate"):
-        options = dict(marker.kwargs)
-        parameters = options.pop("only", {})
-        yield Draw(file, *marker.args, **options, only=str(parameters)), targets.has_parameters(item, parameters)
+        if _has_parameters_of(marker, item):
+            options = {**marker.kwargs, "only": str(marker.kwargs.get("only", ""))}
+            draws.append(Draw(file, *marker.args, **options))
+    return draws
+
+
+def find_mistakes(items: Sequence[pytest.Item]) -> Iterator[str]:
+    """Yield a sentence for each marker ``gate`` that is malformed, or that would put no test into the gate."""
+    markers: dict[tuple[str, str], pytest.Mark] = {}
+    cases = defaultdict(list)
+    for item in items:
+        for node, marker in item.iter_markers_with_node("gate"):
+            key = node.nodeid.partition("[")[0], repr(marker)
+            markers[key] = marker
+            cases[key].append(item)
+    for key, marker in markers.items():
+        if mistake := _describe_mistake(marker, cases[key]):
+            yield f"{key[0]}: {mistake}"
+
+
+def _describe_mistake(marker: pytest.Mark, items: Sequence[pytest.Item]) -> str:
+    if len(marker.args) != 1 or marker.kwargs.keys() - set(OPTIONS):
+        return f"the marker `gate` takes the name of a part, and the options {', '.join(OPTIONS)}"
+    if marker.kwargs.get("most", 1) < 1:
+        return "the option `most` of the marker `gate` must be at least 1"
+    matching = [item for item in items if _has_parameters_of(marker, item)]
+    if not matching:
+        return f"the marker `gate` names the parameters {marker.kwargs['only']}, but no case has exactly these values"
+    if not any(targets.target_of(item) in (targets.LONG, targets.REAL) for item in matching):
+        return "the marker `gate` is only for long tests, so add the marker `long`, or remove `in_ci`"
+    return ""
+
+
+def _has_parameters_of(marker: pytest.Mark, item: pytest.Item) -> bool:
+    return targets.has_parameters(item, marker.kwargs.get("only", {}))

@@ -79,7 +79,10 @@ def main() -> int:
         parser.error(f"there is no part {', '.join(unknown)}; the parts are {', '.join(parts.NAMES)}")
 
     cases = collect(parts.files())
-    chosen = {name: parts.chosen(name, cases, asked.seed) for name in asked.parts}
+    try:
+        chosen = {name: parts.chosen(name, cases, asked.seed) for name in asked.parts}
+    except LookupError as error:
+        parser.error(str(error))
     if asked.failed:
         try:
             left = {name: still_open(asked.results, name, asked.seed, tests) for name, tests in chosen.items()}

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.support import targets
-from tools.long.draws import draws_of, find_empty_draws
+from tools.long.draws import draws_of, find_mistakes
 
 JOB, LISTING = "RUNBOOK_LONG_JOB", "RUNBOOK_LONG_LISTING"
 
@@ -75,8 +75,8 @@ class Listing:
     file: Path
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
-        if empty := find_empty_draws(session.items):
-            raise pytest.UsageError(f"these markers `gate` apply to no long test: {empty}")
+        if mistakes := list(find_mistakes(session.items)):
+            raise pytest.UsageError(*mistakes)
         # In this order, the real cluster need not boot again for a scenario that wants it as kubeadm made it.
         items = sorted(session.items, key=lambda item: not item.get_closest_marker("never_restored"))
         found = [

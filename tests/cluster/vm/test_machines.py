@@ -27,7 +27,7 @@ SELINUX_DOMAINS = ["unconfined_t", "sshd_t", "kubelet_t", "dockerd_t", "spc_t"]
 def responder(tmp_path_factory):
     home = tmp_path_factory.mktemp("vm")  # `tmp_path` fails with a KeyError if Ctrl-C interrupts a fixture.
     machines = Machines()
-    assert not machines.is_up, "the virtual machines are up already: `runbook lab --name vm down` ends them"
+    assert not machines.is_up, "the virtual machine is up already: `runbook lab --name vm down` ends it"
     try:
         create_cluster(machines)
         responder = VmResponder(machines, home)
