@@ -23,63 +23,72 @@ def one_node():
     lab.down()
 
 
-def play_incident_and_require_success(at, release):
+def write_inputs(driver):
+    """Write a restore plan, an invalid plan, a backup plan with an empty store, and a torn snapshot."""
+    driver.write_plan(cluster={"bumpRevision": driver.least + 10**9})  # an earlier program has raised the revision
+    (driver.home / "invalid.yaml").write_text(driver.plan.read_text() + "  colour: blue\n")
+    restore = yaml.safe_load(driver.plan.read_text())["spec"]
+    spec = {"store": {"url": f"file://{driver.home}/store"}, "nodes": restore["nodes"], "ssh": restore["ssh"]}
+    backup = {"apiVersion": "runbook/v1", "kind": "EtcdBackup", "metadata": {"name": "lab"}, "spec": spec}
+    (driver.home / "backup.yaml").write_text(yaml.safe_dump(backup))
+    (driver.home / "store").mkdir()
+    (driver.home / "torn.db").write_bytes(driver.snapshot.read_bytes()[:-100])
+
+
+def play_incident_and_require_success(driver, release):
     """Go through an incident with a release, or with today's program. Return exit code and output of each call."""
     found = {}
 
     def call(name, *words):
         words = (*words, "--output", "json")
-        done = at.released(release, *words, code=None) if release else at.runbook(*words, code=None)
+        done = driver.released(release, *words, code=None) if release else driver.runbook(*words, code=None)
         found[name] = done.returncode, done.stdout
         return done
 
-    at.write_plan(cluster={"bumpRevision": at.least + 10**9})  # an earlier program has raised the revision
-    lab, store, spec = at.lab, f"file://{at.home}/store", yaml.safe_load(at.plan.read_text())["spec"]
+    write_inputs(driver)
+    lab = driver.lab
     login = ("--host", lab.nodes[0].ip, "--identity-file", lab.identity, "--known-hosts-file", lab.known_hosts)
-    backup, invalid, newest = at.home / "backup.yaml", at.home / "invalid.yaml", f"{store}?latest=verified"
-    spec = {"store": {"url": store}, "nodes": spec["nodes"], "ssh": spec["ssh"]}
-    plan = {"apiVersion": "runbook/v1", "kind": "EtcdBackup", "metadata": {"name": "lab"}, "spec": spec}
-    backup.write_text(yaml.safe_dump(plan))
-    invalid.write_text(at.plan.read_text() + "  colour: blue\n")
-    (at.home / "store").mkdir()
-    (at.home / "torn.db").write_bytes(at.snapshot.read_bytes()[:-100])
+    backup = driver.home / "backup.yaml"
+    invalid = driver.home / "invalid.yaml"
+    store = f"file://{driver.home}/store"
+    newest = f"{store}?latest=verified"
 
-    call("init", "init", *login, "--snapshot", at.snapshot)
-    call("validate", "validate", at.plan, backup)
+    call("init", "init", *login, "--snapshot", driver.snapshot)
+    call("validate", "validate", driver.plan, backup)
     call("validate an invalid plan", "validate", invalid)
-    call("preview", "preview", at.plan)
-    call("preview --check", "preview", at.plan, "--check")
+    call("preview", "preview", driver.plan)
+    call("preview --check", "preview", driver.plan, "--check")
     call("save", "snapshot", "save", backup)
-    call("push", "snapshot", "push", at.snapshot, backup)
+    call("push", "snapshot", "push", driver.snapshot, backup)
     call("list", "snapshot", "list", backup)
     call("verify", "snapshot", "verify", newest)
-    call("verify a torn file", "snapshot", "verify", at.home / "torn.db")
-    call("fetch", "snapshot", "fetch", newest, "-o", at.home / "fetched.db")
+    call("verify a torn file", "snapshot", "verify", driver.home / "torn.db")
+    call("fetch", "snapshot", "fetch", newest, "-o", driver.home / "fetched.db")
     call("prune", "snapshot", "prune", backup, "--dry-run")
     call("lab status", "lab", "--name", lab.name, "status")
     call("triage", "triage", *login)
     call("history", "history", *login)
-    call("extract", "snapshot", "extract", at.snapshot, "secret/default/known")
-    call("diff", "snapshot", "diff", at.snapshot, at.home / "fetched.db")
+    call("extract", "snapshot", "extract", driver.snapshot, "secret/default/known")
+    call("diff", "snapshot", "diff", driver.snapshot, driver.home / "fetched.db")
     call("drill", "drill", newest)
     call("evidence list", "evidence", "list", store)
     call("status without a run", "status")
-    call("run without consent", "run", at.plan)
-    call("run with another digest", "run", at.plan, "--approve", "0" * 64)
-    call("run", "run", at.plan, "--yes")
+    call("run without consent", "run", driver.plan)
+    call("run with another digest", "run", driver.plan, "--approve", "0" * 64)
+    call("run", "run", driver.plan, "--yes")
     call("status", "status")
     call("runs", "runs")
     call("report", "report")
     call("resume a complete run", "resume")
-    call("diagnose", "diagnose", at.plan, "-o", at.home / "diagnosis.tar.zst")
+    call("diagnose", "diagnose", driver.plan, "-o", driver.home / "diagnosis.tar.zst")
     call("rollback without consent", "rollback")
     call("adopt", "adopt", *login)
     call("rollback", "rollback", "--discard-writes")
     call("finish without consent", "finish")
     call("finish", "finish", "--yes")
-    lose_the_shop(at)
-    call("triage with plans", "triage", *login, "-o", at.home / "plans")
-    call("triage --facts", "triage", "--facts", at.home / "plans/facts.json", "--exit-code")
+    lose_the_shop(driver)
+    call("triage with plans", "triage", *login, "-o", driver.home / "plans")
+    call("triage --facts", "triage", "--facts", driver.home / "plans/facts.json", "--exit-code")
     call("undelete a wrong name", "undelete", "namespace/shpo", *login, "--yes")
     call("undelete without consent", "undelete", "namespace/shop", *login)
     assert call("undelete", "undelete", "namespace/shop", *login, "--yes").returncode == 0
@@ -97,11 +106,14 @@ def today(one_node, tmp_path_factory):
 
 @pytest.mark.parametrize("release", [LAST], ids=str)
 def test_exit_codes_and_json_keys_hold(release, one_node, today, tmp_path):
-    released, broken = play_incident_and_require_success(ReleaseDriver(one_node, tmp_path), release), []
+    released = play_incident_and_require_success(ReleaseDriver(one_node, tmp_path), release)
     (tmp_path / "outputs.json").write_text(json.dumps({"released": released, "today": today}))
+    broken = []
     for name, (code, out) in released.items():
-        broken += [f"{name}: the exit code was {code}, and is {today[name][0]}"] * (code != today[name][0])
-        broken += [f"{name}: {one}" for one in shapes.broken(shapes.of_output(out), shapes.of_output(today[name][1]))]
+        todays_code, todays_out = today[name]
+        if code != todays_code:
+            broken.append(f"{name}: the exit code was {code}, and is {todays_code}")
+        broken += [f"{name}: {one}" for one in shapes.broken(shapes.of_output(out), shapes.of_output(todays_out))]
     assert set(broken) <= ANNOUNCED_OUTPUT_BREAKS
 
 
