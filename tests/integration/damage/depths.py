@@ -82,6 +82,10 @@ def only_disks(work: Path) -> Iterator[_Host]:
         shutil.rmtree(host.bin)
 
 
+def _judge_without_backups(unjudged, disks, configured, since, prefix) -> ClusterFacts:
+    return member_data.judge_disks(unjudged, disks, configured, since, prefix=prefix)
+
+
 def triaged(disks: Mapping[str, Path], *, deep: bool) -> ClusterFacts:
     c = cluster(" ".join("stopped" for _ in disks), voters=0, roster=())
     unread = {"data": MemberDataState.UNKNOWN, "unverified": True}
@@ -91,7 +95,7 @@ def triaged(disks: Mapping[str, Path], *, deep: bool) -> ClusterFacts:
         nodes=[target(disks[m.name], m.name) for m in members],
         data_locations=dict.fromkeys(disks, SimpleNamespace(running_on="")),
         facts=facts_of(c),
-        search=SimpleNamespace(judge_members=member_data.judge_disks),
+        search=SimpleNamespace(judge_members=_judge_without_backups),
         tell=lambda _: None,
         deep=deep,
         monitor=False,

@@ -37,6 +37,7 @@ def remove_calls():
         module, attribute = name.split(".")
         vars(importlib.import_module(module)).pop(attribute, None)
     tempfile._O_TMPFILE_WORKS = False
+    os.process_cpu_count = os.cpu_count  # as Python defines it on a system without sched_getaffinity
 
 
 def without_missing_files(call):
