@@ -1,0 +1,31 @@
+"""Recognise the tools with which people deploy, by the field manager that the API server records for each write.
+
+Any other manager may be a controller that keeps its records in an object. Labels are no evidence, because controllers
+copy them. Unless a client names its manager, the API server takes the first word of the client's user agent.
+"""
+
+from __future__ import annotations
+
+import re
+
+HELM = "helm"
+
+_MANAGERS = {
+    "kubectl": r"kubectl(-.+)?",
+    HELM: r"helm",
+    "Argo CD": r"argocd(-controller|-application-controller|-server)?",
+    "Flux": r"flux|kustomize-controller|helm-controller",
+    "Terraform": r"terraform(-provider-.+)?|hashicorp",
+    "Pulumi": r"pulumi-(resource-)?kubernetes(-.+)?",
+    "Rancher Fleet": r"fleetagent",
+    "kapp": r"kapp",
+    "k9s": r"k9s",
+    "runbook": r"runbook",
+}
+"""Case is ignored, because Helm writes a chart's objects as `helm`, and its own records as `Helm`."""
+_PATTERNS = {tool: re.compile(rf"({names})(\.exe)?", re.IGNORECASE) for tool, names in _MANAGERS.items()}
+
+
+def find_tool(manager: str) -> str:
+    """Return the name of the deployment tool that writes as this field manager; "" if it is no known tool."""
+    return next((tool for tool, pattern in _PATTERNS.items() if pattern.fullmatch(manager)), "")
