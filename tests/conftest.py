@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from hypothesis import settings
 
-from runbook.base import invocation, terminal
+from runbook.base import invocation, terminal, typed_command
 from runbook.hosts import this_machine
 from runbook.sources.opening import held_copy
 
@@ -121,6 +121,7 @@ def _no_local_host(monkeypatch: pytest.MonkeyPatch) -> None:
 def _plain_commands(monkeypatch: pytest.MonkeyPatch) -> None:
     """What one test records about the program's start must not show in the next one's commands."""
     monkeypatch.setattr(invocation, "_start", invocation.NAME)
+    typed_command.record(typed_command.TypedCommand())
 
 
 @pytest.fixture(autouse=True)

@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping, Sequence
-from typing import TypedDict
+from typing import Self, TypedDict
 
-from runbook.base import invocation
+from runbook.base import invocation, typed_command
 from runbook.base.layout import UNLIMITED, Screen
+from runbook.base.typed_command import Changes
 
 NOTE_SEPARATOR = "   # "
 """Separates a command from its note where both are one string; a screen has the note above the command."""
@@ -26,7 +27,7 @@ class NextStep(str):
     command: str
     note: str
 
-    def __new__(cls, command: str, note: str = "") -> NextStep:
+    def __new__(cls, command: str, note: str = "") -> Self:
         """Create the step from a command and a note. ``note`` replaces any note that ``command`` already has."""
         command = command.command if isinstance(command, NextStep) else command
         step = super().__new__(cls, f"{command}{NOTE_SEPARATOR}{note}" if note else command)
@@ -42,7 +43,39 @@ class NextStep(str):
 
 
 class RepeatCommand(NextStep):
-    """The command that has just failed. Where the words that were typed are known, they take its place."""
+    """A command that is derived from the typed one, so that it keeps the user's options.
+
+    It is complete text at once, so a finding, a result or a journal can hold it too. Only :meth:`unchanged` keeps
+    `--yes` and `--approve`, because the user has approved no other command.
+    """
+
+    is_derived = False
+
+    @classmethod
+    def unchanged(cls, note: str = "") -> RepeatCommand:
+        """Return the typed command."""
+        return cls._of(typed_command.current(), note)
+
+    @classmethod
+    def changing(cls, changes: Changes, note: str = "") -> RepeatCommand:
+        """Return the typed command with other values, as in ``{"--to": "12:00", "--force": False, "RUN": run_id}``."""
+        return cls._of(typed_command.current().changing(changes), note)
+
+    @classmethod
+    def adding(cls, additions: Changes, note: str = "") -> RepeatCommand:
+        """Return the typed command with more values for options that can be repeated, such as `--host`."""
+        return cls._of(typed_command.current().adding(additions), note)
+
+    @classmethod
+    def with_verb(cls, verb: str, changes: Changes = frozendict(), note: str = "") -> RepeatCommand:
+        """Return another verb's command. It keeps each typed option and argument that this verb takes too."""
+        return cls._of(typed_command.current().with_verb(verb, changes), note)
+
+    @classmethod
+    def _of(cls, derived: typed_command.TypedCommand, note: str) -> RepeatCommand:
+        step = cls(str(derived), note)
+        step.is_derived = True
+        return step
 
 
 def command(words: Sequence[str], options: Mapping[str, str]) -> str:

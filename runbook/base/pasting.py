@@ -1,4 +1,4 @@
-"""Sentences among commands, written so that a pasted block runs only the commands.
+"""Printed commands, and the sentences among them, written so that a pasted block runs only the commands.
 
 An interactive zsh, the shell of a Mac, knows no comments unless INTERACTIVE_COMMENTS is set. It takes `#` for a
 program that does not exist, which is harmless. But it runs what stands in backticks or after a semicolon, and an
@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import re
 import shlex
+from collections.abc import Iterator, Mapping
+from string.templatelib import Interpolation, Template
 
 _APOSTROPHE = "\N{RIGHT SINGLE QUOTATION MARK}"
 _DASH = "\N{EN DASH}"
@@ -25,6 +27,40 @@ class Prose(str):
     """A sentence that stands in the place of a command. A screen shows it as a comment."""
 
     __slots__ = ()
+
+
+def format_command(template: Template) -> str:
+    """Return a command to print, with every value quoted: ``format_command(t"ls -ld {path}")``.
+
+    A list or a tuple gives one word for each item. A mapping gives each option that has a value, and True is the value
+    of a flag. ``{part:shell}`` inserts text that is already a command, or a part of one. Without ``:shell``, a command
+    becomes one word, as `ssh` and `sh -c` need it.
+    """
+    line = ""
+    for part in template:
+        text = part if isinstance(part, str) else _format_value(part)
+        line = line + text if text else line.removesuffix(" ")
+    return line
+
+
+def _format_value(part: Interpolation[object]) -> str:
+    if part.format_spec == "shell":
+        return str(part.value)
+    return shlex.join(_list_words(part.value))
+
+
+def _list_words(value: object) -> Iterator[str]:
+    if isinstance(value, Mapping):
+        for option, setting in value.items():
+            if setting is True:
+                yield option
+            elif setting:
+                for word in _list_words(setting):
+                    yield from (option, word)
+    elif isinstance(value, list | tuple):
+        yield from map(str, value)
+    else:
+        yield str(value)
 
 
 def comment(text: str) -> str:

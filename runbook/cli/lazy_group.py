@@ -28,6 +28,7 @@ HELPER_MODULES = {
     "options",
     "output",
     "result",
+    "syntax",
     "team_plan",
 }
 """Modules in these packages that are not verbs."""

@@ -8,15 +8,15 @@ from __future__ import annotations
 import contextlib
 import gc
 import inspect
-import shlex
 import sys
 from collections.abc import Iterator
+from functools import partial
 from typing import Any, ClassVar, NoReturn
 
 import click
 
 from runbook import __version__
-from runbook.base import invocation, manual_pages, process, state_directory, terminal
+from runbook.base import invocation, manual_pages, process, state_directory, terminal, typed_command
 from runbook.base.errors import Interrupted, NextStep, RepeatCommand, RunbookError
 from runbook.cli.errors import (
     exit_with_error,
@@ -26,6 +26,7 @@ from runbook.cli.errors import (
     unwritable_output_error,
 )
 from runbook.cli.lazy_group import LazyGroup
+from runbook.cli.syntax import find_verb
 lazy from runbook.stores.copying import shared_copy
 lazy from runbook.view.progress import waiting
 
@@ -98,6 +99,7 @@ class _RootGroup(LazyGroup):
         self, info_name: str | None, args: list[str], parent: click.Context | None = None, **extra: Any
     ) -> click.Context:
         argv = tuple(args)  # the parser empties the list
+        typed_command.record(typed_command.TypedCommand(argv, partial(find_verb, self)))
         try:
             ctx = super().make_context(info_name, args, parent, **extra)
         except click.UsageError as error:
@@ -113,9 +115,10 @@ class _RootGroup(LazyGroup):
         try:
             return super().invoke(ctx)
         except RunbookError as error:
-            command_line = shlex.join(["runbook", *argv])
+            command_line = str(typed_command.current())
             error.next = tuple(
-                NextStep(command_line, step.note) if isinstance(step, RepeatCommand) else step for step in error.next
+                NextStep(command_line, step.note) if isinstance(step, RepeatCommand) and not step.is_derived else step
+                for step in error.next
             )
             exit_with_error(error, argv)
         except KeyboardInterrupt:

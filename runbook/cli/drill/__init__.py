@@ -10,9 +10,11 @@ from runbook.cli.error_advice import AdvisingGroup
 class _DrillGroup(AdvisingGroup):
     """`drill PLAN` is short for `drill run PLAN`."""
 
+    default_verb = "run"
+
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         has_subcommand = bool(args) and args[0] in (*self.list_commands(ctx), *ctx.help_option_names)
-        return super().parse_args(ctx, args if has_subcommand or ctx.resilient_parsing else ["run", *args])
+        return super().parse_args(ctx, args if has_subcommand or ctx.resilient_parsing else [self.default_verb, *args])
 
 
 @click.group(

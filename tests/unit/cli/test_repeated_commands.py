@@ -1,0 +1,55 @@
+"""A command to type again is derived from the typed words."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+import pytest
+
+from runbook.base.errors import RepeatCommand
+from runbook.base.pasting import format_command
+from tests.support.driver.in_process import pretend_typed
+
+
+@pytest.mark.parametrize(
+    ("typed", "changes", "advised"),
+    [
+        ("revert -n shop --to=1h --host a --host b", {"--to": "2h"}, "revert -n shop --host a --host b --to 2h"),
+        ("revert -nshop a/b c/d", {"--namespace": "x", "NAMES": ["e/f"]}, "revert e/f --namespace x"),
+        ("init -o a --force", {"-o": Path("my plan"), "--force": False}, "init -o 'my plan'"),
+        ("resume --pause-at A --skip-step B", {"RUN": "r1"}, "resume r1 --pause-at A --skip-step B"),
+        ("run p --yes --approve 12", {"--without": ["a", "b"]}, "run p --without a --without b"),
+        ("run p", {"--yes": True}, "run p --yes"),
+        ("rollback --keep-uncertain", {"--drop-uncertain": True}, "rollback --drop-uncertain"),
+        ("serve --tls a b r1", {"--tls": ["c", "d"]}, "serve r1 --tls c d"),
+        ("drill --level api p", {"SOURCE": "q"}, "drill q --level api"),
+        ("snapshot diff a b c/d", {"A": "e"}, "snapshot diff e b c/d"),
+        ("run -- -p", {"--dry-run": True}, "run --dry-run -- -p"),
+        ("init --name --yes", {"--force": True}, "init --name --yes --force"),
+    ],
+)
+def test_only_the_named_values_change(typed, changes, advised) -> None:
+    pretend_typed(*shlex.split(typed))
+    assert RepeatCommand.changing(changes, "a note").command == f"runbook {advised}"
+
+
+def test_only_the_same_command_keeps_the_consent() -> None:
+    pretend_typed("run", "--yes", "my plan", "--without", "a")
+    assert RepeatCommand.unchanged() == "runbook run --yes 'my plan' --without a"
+    assert RepeatCommand.adding({"--without": ["a", "b"]}) == "runbook run 'my plan' --without a --without b"
+
+
+def test_another_verb_gets_the_options_that_it_takes() -> None:
+    pretend_typed("revert", "a/b", "-n", "shop", "--to", "1h", "--host", "cp1", "--yes")
+    assert RepeatCommand.with_verb("undelete") == "runbook undelete a/b -n shop --host cp1"
+    assert RepeatCommand.with_verb("history", {"--all": True}) == "runbook history -n shop --host cp1 --all"
+
+
+def test_every_value_of_a_printed_command_is_quoted() -> None:
+    path = Path("/my backups")
+    options = {"-n": "a b", "--all": True, "--context": "", "-l": ["x", "y"]}
+    remote = format_command(t"ls {[]} -ld {path} {options}")
+    assert remote == "ls -ld '/my backups' -n 'a b' --all -l x -l y"
+    assert shlex.split(format_command(t"ssh cp1 {remote}")) == ["ssh", "cp1", remote]
+    assert format_command(t"sudo {remote:shell} {''}") == f"sudo {remote} ''"
