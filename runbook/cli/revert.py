@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial as bind  # `partial` is an option
@@ -15,7 +15,6 @@ import click
 from runbook.base import process
 from runbook.base.background import run_in_thread
 from runbook.base.errors import NextStep, NoSuchState, NotFound, UsageError
-from runbook.base.text import visible
 from runbook.cli import object_plans
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import missing_host_error
@@ -25,6 +24,7 @@ from runbook.cli.run import run_plan
 from runbook.cli.team_plan import with_team_plan
 from runbook.discovery import output_file, repair_writer
 from runbook.discovery.init import InitRequest, parse_login
+from runbook.discovery.surveying import describe_missed_backups
 from runbook.model.login_options import LoginOptions
 from runbook.model.object_name import parse_objects
 from runbook.model.plan import Plan
@@ -32,8 +32,7 @@ from runbook.model.recovery_url import BEFORE_DELETE, is_before, normalize_momen
 from runbook.model.repairs import ALL_OBJECTS, Revert
 from runbook.operate.undelete import revert_sources
 from runbook.operate.undelete.deleted_objects import capture_deleted_objects
-from runbook.operate.undelete.earlier_states import find_saved_copies
-from runbook.operate.undelete.revert_sources import RevertSource
+from runbook.operate.undelete.revert_search import RevertSearch
 from runbook.planfile import load as planfile
 from runbook.planfile.builder import naming_timeout_option
 
@@ -81,7 +80,8 @@ def _parse_moment(_context: click.Context, option: click.Parameter, text: str | 
     metavar="URL",
     help=(
         "Take the earlier state from this source, in any form that `snapshot extract` accepts. Default: the old "
-        "revisions that etcd still has, and then the backups and the log that --plan names."
+        "revisions that etcd still has, then the backups and the log that --plan names, and then the backups on "
+        "the hosts."
     ),
 )
 @object_plans.ENCRYPTION_CONFIG
@@ -149,17 +149,17 @@ def revert(
     with process.interrupt_on_signals(), opening_backups:
         # in another thread, because no store is reached from a lab's network
         draft = run_in_thread(lambda: repair_writer.draft_undelete(request)).result()
-        reversion = _Reversion(request, replace(draft, typed_source=""), entries)
+        reversion = _Reversion(request, replace(draft, typed_source=""))
         backups = request.origin.plan.snapshot if request.origin else None
-        if run_id:
-            search = bind(revert_sources.list_for_run, run_id, reversion.read_hosts(), backups)
-            sources = run_in_thread(search).result()
-        else:
-            sources = revert_sources.list_for_moment(to, draft.typed_source, backups)
-        if out:
-            reversion.try_each(sources, bind(reversion.write, out, force, output))
-        else:
-            reversion.try_each(sources, bind(reversion.run, yes, output))
+        gaps = describe_missed_backups(draft.hosts)
+        search = RevertSearch(entries, reversion.read_plan, backups, draft.hosts, gaps, sys.stderr)
+        sources = search.list_for_run(run_id) if run_id else search.list_for_moment(to, draft.typed_source)
+        use = bind(reversion.write, out, force, output) if out else bind(reversion.run, yes, output)
+        try:
+            search.try_each(sources, use, reversion.suggest_source(has_moment=bool(to)))
+        except NotFound as error:
+            error.next = (reversion.suggest_name(error),)
+            raise
 
 
 def _require_fitting_options(to: str, through: str, run_id: str | None, snapshot: str, *, has_objects: bool) -> None:
@@ -200,84 +200,50 @@ def _parse_targets(names: tuple[str, ...], namespace: str) -> list[str]:
 
 @dataclass(frozen=True)
 class _Reversion:
-    """Writes a plan for one source after the other, until a source has the moments."""
+    """Turns the entries for one source into a plan, and runs or writes that plan."""
 
     request: InitRequest
     draft: repair_writer.UndeleteDraft
-    entries: Sequence[Revert]
 
-    def try_each(self, sources: Sequence[RevertSource], use_plan: Callable[[str], None]) -> None:
-        """Call ``use_plan`` with the text of each plan. Raises NoSuchState if no source has the moments."""
-        failures: list[NoSuchState] = []
-        for source in self._with_saved_copies(sources):
-            if failures:
-                click.echo(visible(f"{failures[-1].message}\nTrying {source.earlier}"), err=True)
-            try:
-                use_plan(self.draft.render(self._entries_for(source)))
-            except NoSuchState as error:
-                failures.append(error)
-            except NotFound as error:
-                error.next = tuple(self._suggest_name(error))
-                raise
-            else:
-                return
-        raise NoSuchState(
-            "\n  ".join(["no source has the state that the revert needs:", *(error.message for error in failures)]),
-            reference=failures[-1].reference,
-            facts="nothing was changed",
-            meaning=(
-                "etcd keeps its old revisions for five to ten minutes. For an earlier moment, runbook needs a backup "
-                "from before it: give --plan with your restore plan, or name a backup with --snapshot and without --to"
-            ),
-            next=(NextStep(self._retry_command, "after correcting the moments or the source"),),
-        )
-
-    def run(self, yes: bool, output: str, text: str) -> None:
+    def run(self, yes: bool, output: str, entries: Sequence[Revert]) -> None:
         """Run the plan."""
         file = choose_plan_path(Revert.verb)
-        output_file.write(file, text, False, bind(format_retry_command, self.request))
+        output_file.write(file, self.draft.render(entries), False, bind(format_retry_command, self.request))
         try:
             run_plan(file, yes, None, (), output, self._retry_command, has_timeout_option=True)
         except NoSuchState, NotFound:
             file.unlink(missing_ok=True)
             raise
 
-    def write(self, file: Path, force: bool, output: str, text: str) -> None:
+    def write(self, file: Path, force: bool, output: str, entries: Sequence[Revert]) -> None:
         """Write the plan to a file, once its source has proved to have the objects."""
-        plan = self._read_plan(text)
+        plan = self.read_plan(entries)
         capture_deleted_objects(plan, self._retry_command, sys.stderr, save_copies=False)
-        output_file.write(file, text, force, bind(format_retry_command, self.request))
+        output_file.write(file, self.draft.render(entries), force, bind(format_retry_command, self.request))
         note = "asks before it changes anything"
         if revert_sources.needs_own_history(plan):
             note = "do this at once, because etcd's next compaction removes the earlier state"
         object_plans.show_written_plan(file, note, output)
 
-    def read_hosts(self) -> Plan:
-        """Return a plan with the hosts, for the search that finds the source."""
-        return self._read_plan(self.draft.render(self._entries_for(revert_sources.PRESENT)))
-
-    def _read_plan(self, text: str) -> Plan:
-        plan, _ = planfile.read(text.encode(), choose_plan_path(Revert.verb), repairs=True)
+    def read_plan(self, entries: Sequence[Revert]) -> Plan:
+        """Return the plan with these entries."""
+        plan, _ = planfile.read(self.draft.render(entries).encode(), choose_plan_path(Revert.verb), repairs=True)
         return naming_timeout_option(plan)
 
-    def _entries_for(self, source: RevertSource) -> list[Revert]:
-        return [replace(entry, source=source.earlier, restored=source.restored) for entry in self.entries]
+    def suggest_source(self, *, has_moment: bool) -> NextStep:
+        """Return the next step if no source has the state. It keeps the moments, so that it selects no more."""
+        if has_moment and not self.request.snapshot:
+            command = format_retry_command(replace(self.request, snapshot="URL"), self.request.out)
+            return NextStep(command, "replace URL with a backup from before the moment in --to")
+        return NextStep(self._retry_command, "after correcting the moments or the source")
 
-    def _with_saved_copies(self, sources: Sequence[RevertSource]) -> Iterator[RevertSource]:
-        """Yield the sources, and then what the same command has saved while a source still had the moments."""
-        yield from sources
-        for source in sources:
-            for copy in find_saved_copies(self.draft.draft.name, self._entries_for(source)):
-                yield source._replace(earlier=copy.path.as_uri())
-
-    def _suggest_name(self, error: NotFound) -> Iterator[NextStep]:
-        """Yield the command with the nearest name. A guess never gets ``--yes``."""
+    def suggest_name(self, error: NotFound) -> NextStep:
+        """Return the command with the nearest name. A guess never gets ``--yes``."""
         request = self.request
         if error.nearest and error.wanted in request.arguments:
             arguments = tuple(error.nearest[0] if word == error.wanted else word for word in request.arguments)
-            yield NextStep(replace(request, arguments=arguments).command_line(), "if you meant this name")
-        else:
-            yield NextStep(self._retry_command, "after correcting the name")
+            return NextStep(replace(request, arguments=arguments).command_line(), "if you meant this name")
+        return NextStep(self._retry_command, "after correcting the name")
 
     @property
     def _retry_command(self) -> str:

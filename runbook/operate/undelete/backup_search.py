@@ -1,4 +1,4 @@
-"""Find a source for the objects that etcd has forgotten.
+"""Find a source for the objects or the moment that etcd has forgotten.
 
 The places are the backups of the team's plan, those on the hosts, and the data that restores have replaced.
 """
@@ -8,17 +8,20 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 from pathlib import Path
 from typing import NamedTuple, TextIO
 from urllib.parse import quote
 
 from runbook.base.errors import NotFound, Refused, UsageError
 from runbook.base.text import visible
+from runbook.members.recovery.rebuild import refusing_damage
 from runbook.model.host_paths import is_within
 from runbook.model.plan import Plan, RestorePlan, Snapshot
-from runbook.model.recovery_url import BEFORE_DELETE
+from runbook.model.recovery_url import BEFORE_DELETE, with_until
 from runbook.model.repairs import Undelete
 from runbook.model.snapshot_url import LATEST
+from runbook.model.times import parse_time
 from runbook.operate.forks.replaced_data import find_replaced_data
 from runbook.operate.undelete.deleted_objects import open_sources
 from runbook.operate.undelete.deletion_sources import DeletionSources
@@ -28,10 +31,12 @@ from runbook.sources.copies.search import WORK_DIRECTORIES, Listing
 from runbook.sources.foreign import names
 from runbook.stores.sidecar import is_name
 from runbook.survey.facts import HostFacts
-from runbook.undelete import note_ids
+from runbook.undelete import cluster_objects, note_ids
 
 MAX_PLACES = 8
 """So many of the newest backups on the hosts are read, and so many sources of replaced data."""
+_DOUBTS = (note_ids.OTHER_CLUSTER, note_ids.UNKNOWN_CLUSTER, STRANGE_OWNER)
+"""A backup that nobody has named is not used if it has one of these notes."""
 
 
 @dataclass(frozen=True)
@@ -61,8 +66,11 @@ def place_of_plan(snapshot: Snapshot) -> BackupPlace | None:
     return BackupPlace(url, is_store=bool((snapshot.base or snapshot).store))
 
 
-def places_on_hosts(hosts: Sequence[HostFacts]) -> list[BackupPlace]:
-    """Return the backups on the members' hosts, the newest first, unless an unprivileged account could write them."""
+def places_on_hosts(hosts: Sequence[HostFacts], before: datetime | None = None) -> list[BackupPlace]:
+    """Return the backups on the members' hosts, the newest first, unless an unprivileged account could write them.
+
+    Backups that seem to be from after ``before`` come last. Their dates may be wrong, so they are not left out.
+    """
     dated = []
     for host in hosts:
         if not host.setup.member:
@@ -75,7 +83,7 @@ def places_on_hosts(hosts: Sequence[HostFacts]) -> list[BackupPlace]:
             else:
                 place = BackupPlace(store_file_url(folder_url, name))
             dated.append((names.time_taken(hit.entry), place))
-    dated.sort(key=lambda pair: pair[0], reverse=True)
+    dated.sort(key=lambda pair: (before is None or pair[0] <= before, pair[0]), reverse=True)
     return list(dict.fromkeys(place for _, place in dated))
 
 
@@ -117,6 +125,31 @@ def find_sources(
     return source_by_target
 
 
+def find_moment_on_hosts(plan: Plan, moment: str, hosts: Sequence[HostFacts], stream: TextIO) -> str:
+    """Return a backup on the hosts, with the log that leads from it to this moment; "" if there is none."""
+    is_time = not (moment.isdecimal() or moment.startswith(BEFORE_DELETE))
+    places = places_on_hosts(hosts, parse_time(moment) if is_time else None)
+    if not places:
+        return ""
+    entry = cluster_objects.revert_entries(plan)[0]
+    with open_sources(plan, stream) as sources:
+        for place in places[:MAX_PLACES]:
+            source = with_until(place.newest, moment)
+            try:
+                with refusing_damage():
+                    history = sources.open_history(source, entry)
+                    notes = [*sources.notes_for(history), *sources.list_cluster_doubts(history.index(0), place.url)]
+            except (Refused, UsageError) as error:
+                _warn(f"{place.url} does not lead to {moment}: {error.message}", stream)
+                continue
+            if not (objections := [note for note in notes if note["id"] in _DOUBTS]):
+                return source
+            _warn(f"a backup is not used: {objections[0]['saw']}", stream)
+    if unread := places[MAX_PLACES:]:
+        _warn(f"{unread[0].url} and any older copies were not searched for {moment}", stream)
+    return ""
+
+
 def _look_in_turn(
     places: Sequence[BackupPlace], entry: Undelete, sources: DeletionSources, stream: TextIO
 ) -> _Found | None:
@@ -138,9 +171,7 @@ def _look_in(
 
     A backup that nobody has named is used only if it proves to be of this cluster.
     """
-    doubts = [note_ids.OTHER_CLUSTER]
-    if not is_planned:
-        doubts += [note_ids.UNKNOWN_CLUSTER, STRANGE_OWNER]
+    doubts = (note_ids.OTHER_CLUSTER,) if is_planned else _DOUBTS
     for source in _sources_in(place, entry):
         try:
             (deletion,) = sources.find_deletions(replace(entry, source=source))

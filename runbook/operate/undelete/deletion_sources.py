@@ -163,25 +163,26 @@ class DeletionSources:
         deletion = capture(index, keys, self.reader.object)
         deletion.metadata.source = entry.source
         deletion.metadata.target = entry.target
-        deletion.metadata.notes = self.notes_for(history)
-        source_metadata = selection.read_or_empty(self.reader.object, index, f"{ETCD_PREFIX}{KUBE_SYSTEM}".encode())[
-            "metadata"
-        ]
-        cluster_uid = field_at(self.reader.current(f"/api/v1{KUBE_SYSTEM}"), ("metadata", "uid"))
-        remedy = "decline, unless you mean to create that cluster's objects and Secrets here"
-        if not (cluster_uid and source_metadata.get("uid")):
-            problem = (
-                f"it is unknown whether {entry.source} belongs to this cluster: the UIDs of kube-system cannot be "
-                "compared"
-            )
-            deletion.metadata.notes.append(vars(ParcelNote(note_ids.UNKNOWN_CLUSTER, problem, _VERIFY_ADVICE)))
-        elif cluster_uid != source_metadata["uid"]:
-            problem = (
-                f"{entry.source} belongs to another cluster: its kube-system has the UID {source_metadata['uid']}, "
-                f"and not {cluster_uid}"
-            )
-            deletion.metadata.notes.append(vars(ParcelNote(note_ids.OTHER_CLUSTER, problem, remedy)))
+        deletion.metadata.notes = [*self.notes_for(history), *self.list_cluster_doubts(index, entry.source)]
         return deletion
+
+    def list_cluster_doubts(self, index: Index, source: str) -> list[Json]:
+        """Return a note unless the source proves to belong to this cluster."""
+        key = f"{ETCD_PREFIX}{KUBE_SYSTEM}".encode()
+        source_uid = selection.read_or_empty(self.reader.object, index, key)["metadata"].get("uid")
+        cluster_uid = field_at(self.reader.current(f"/api/v1{KUBE_SYSTEM}"), ("metadata", "uid"))
+        if not (cluster_uid and source_uid):
+            problem = (
+                f"it is unknown whether {source} belongs to this cluster: the UIDs of kube-system cannot be compared"
+            )
+            return [vars(ParcelNote(note_ids.UNKNOWN_CLUSTER, problem, _VERIFY_ADVICE))]
+        if cluster_uid != source_uid:
+            problem = (
+                f"{source} belongs to another cluster: its kube-system has the UID {source_uid}, and not {cluster_uid}"
+            )
+            remedy = "decline, unless you mean to create that cluster's objects and Secrets here"
+            return [vars(ParcelNote(note_ids.OTHER_CLUSTER, problem, remedy))]
+        return []
 
     def _capture_from_history(self, index: Index, key: bytes, history: DeletionHistory) -> list[Deletion]:
         deletions: list[Deletion] = []

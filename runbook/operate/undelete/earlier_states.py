@@ -104,6 +104,10 @@ class RevertReader:
             saw = "if the restore has undone a mistake, the replaced data still has it, so it comes back as well"
             do = "if the mistake concerned these objects, decline, and add --through with the end of the mistake"
             notes.append(ParcelNote(note_ids.MISTAKE_RETURNS, saw, do))
+        if entry.through and not entry.restored and "until=" not in entry.source:
+            saw = "the selection begins at the backup, so it also has all changes between the backup and the mistake"
+            do = "to select only the mistake, decline, and add --to with a moment just before the mistake"
+            notes.append(ParcelNote("begins-at-backup", saw, do))
         states = States(
             wanted.index,
             expected.index,

@@ -136,7 +136,7 @@ def team_plan(world, tmp_path, monkeypatch):
     world.backups[ON_HOST] = world.database()
     world.delete(blog)
     world.compact()
-    monkeypatch.setattr(backup_search, "places_on_hosts", lambda _: [backup_search.BackupPlace(ON_HOST)])
+    monkeypatch.setattr(backup_search, "places_on_hosts", lambda *_: [backup_search.BackupPlace(ON_HOST)])
     nodes = [{"name": "m1", "host": "cp1", "peerURLs": ["https://10.0.1.10:2380"]}]
     spec = {"snapshot": {"from": PLANNED}, "nodes": nodes}
     plan = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": "prod"}, "spec": spec}
