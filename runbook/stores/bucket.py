@@ -60,6 +60,10 @@ class Bucket:
         self._clients = {}
         return True
 
+    def explain(self, trouble: StoreTrouble) -> StoreTrouble:
+        """Return the failed renewal in place of its consequence, if the store has rejected expired credentials."""
+        return (trouble.reason == "wrong-credentials" and self._access.find_failed_renewal()) or trouble
+
     def _create_client(self, patience: timedelta, silence: timedelta) -> ObjectStore:
         options = dict(self._options)
         client_options: dict[str, Any] = {

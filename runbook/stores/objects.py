@@ -453,7 +453,8 @@ class ObjectStorage(Store):
                 raise NotThere(
                     f"{self.url} has no {name}", f"list its snapshots: {self.command_line('list')}"
                 ) from None
-            raise translate_error(self.url, action.format(name), error_text, removing=action == _REMOVE) from None
+            trouble = translate_error(self.url, action.format(name), error_text, removing=action == _REMOVE)
+            raise self._bucket.explain(trouble) from None
 
 
 def _normalize_tag(tag: str) -> str:

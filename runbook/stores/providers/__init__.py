@@ -18,11 +18,13 @@ class Access:
     """The library's ``options``, and a CA certificate to trust.
 
     ``login`` returns credentials in the library's form, or raises StoreTrouble. Without it, the library finds them.
+    ``find_failed_renewal`` is asked when the store has rejected the credentials.
     """
 
     options: dict[str, Any]
     login: Callable[[], dict[str, Any]] | None = None
     certificate: bytes = b""
+    find_failed_renewal: Callable[[], StoreTrouble | None] = lambda: None
 
 
 def require_no_s3_settings(location: StoreLocation) -> None:

@@ -47,8 +47,10 @@ def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
         options["server_side_encryption"] = location.server_side
     if location.kms_key:
         options["sse_kms_key_id"] = location.kms_key
-    login = partial(profile.login, options["region"]) if profile and not has_keys else None
-    return Access(options, login, _read_ca_bundle(location, env, profile))
+    certificate = _read_ca_bundle(location, env, profile)
+    if has_keys or not profile:
+        return Access(options, certificate=certificate)
+    return Access(options, partial(profile.login, options["region"]), certificate, profile.find_failed_renewal)
 
 
 def _require_host_name(location: StoreLocation, endpoint: str) -> None:

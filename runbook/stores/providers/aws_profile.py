@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import threading
 from collections.abc import Mapping
@@ -10,6 +11,7 @@ from typing import Any
 
 lazy from botocore.config import Config
 lazy from botocore.configprovider import ConfiguredEndpointProvider, ConstantProvider
+lazy from botocore.credentials import RefreshableCredentials
 lazy from botocore.exceptions import ConfigParseError, MissingDependencyException, ProfileNotFound
 lazy from botocore.session import Session
 
@@ -18,6 +20,16 @@ from runbook.stores.base import StoreTrouble, server_message
 CREDENTIALS = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (AWS_SESSION_TOKEN), or AWS_PROFILE, or the machine's role"
 _CREDENTIALS_LIFETIME = timedelta(minutes=6)
 """The library asks again five minutes before the end, so every minute. botocore knows when to renew."""
+_METADATA_SETTINGS = {
+    "metadata_service_num_attempts": ("metadata_service_num_attempts", "AWS_METADATA_SERVICE_NUM_ATTEMPTS", 3, int),
+    "metadata_service_timeout": ("metadata_service_timeout", "AWS_METADATA_SERVICE_TIMEOUT", 2, int),
+}
+"""botocore's settings for the machine's role, with higher defaults than its own single attempt of one second.
+
+AWS documents raising both for programs on EC2. Elsewhere, they delay the message that there are no credentials.
+"""
+_LOGIN_LOCK = threading.Lock()
+"""One thread logs in, and perhaps asks for an MFA code. The others wait for its keys."""
 
 
 class Profile:
@@ -30,21 +42,18 @@ class Profile:
         self.name = chosen or "default"
         self._url = url
         self._profile_option = f" --profile {chosen}" if chosen else ""
-        self._mutex = threading.Lock()
-        self._session = Session()
-        # With Session(profile=…), botocore would ignore a web identity in the environment.
-        self._session.get_component("config_store").set_config_provider("profile", ConstantProvider(chosen))
-        self._session.set_config_variable("config_file", config)
-        self._session.set_config_variable("credentials_file", credentials)
-        self._session.set_default_client_config(Config(connect_timeout=5, read_timeout=10, retries={"max_attempts": 2}))
+        self._credentials: Any = None
+        variables = frozenset((name, value) for name, value in env.items() if name.startswith("AWS_"))
         try:
-            self.settings: Mapping[str, Any] = self._session.get_scoped_config()
+            with _LOGIN_LOCK:
+                self._session = _open_session(chosen, config, credentials, variables)
         except ConfigParseError as error:  # its cause quotes the line, which may be a secret
             what = f"cannot use {url}: {error.kwargs['path']} is not a valid AWS configuration file"
             raise StoreTrouble(what, "correct it, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY") from None
         except ProfileNotFound:
             what = f"cannot use {url}: there is no profile {chosen} in {config} or {credentials}"
             raise StoreTrouble(what, "correct AWS_PROFILE; to list the profiles: aws configure list-profiles") from None
+        self.settings: Mapping[str, Any] = self._session.get_scoped_config()
 
     def endpoint(self) -> str:
         """Return the endpoint for S3, or "". Raises StoreTrouble."""
@@ -58,10 +67,10 @@ class Profile:
     def login(self, region: str) -> dict[str, Any]:
         """Return the credentials in the library's form; a role is assumed in ``region``. Raises StoreTrouble."""
         try:
-            with self._mutex:
+            with _LOGIN_LOCK:
                 self._session.set_config_variable("region", self.settings.get("region") or region)
-                found = self._session.get_credentials()
-                keys = found.get_frozen_credentials() if found else None
+                self._credentials = self._session.get_credentials()
+                keys = self._credentials.get_frozen_credentials() if self._credentials else None
         except Exception as error:  # a credential process or a cache file can cause any kind
             what = f"cannot use {self._url}: the login to AWS does not work: {server_message(str(error))}"
             raise StoreTrouble(what, self._advise(error), "no-credentials") from None
@@ -74,13 +83,36 @@ class Profile:
             "expires_at": datetime.now(UTC) + _CREDENTIALS_LIFETIME,
         }
 
-    def _advise(self, error: Exception) -> str:
+    def find_failed_renewal(self) -> StoreTrouble | None:
+        """Return the error for keys that have expired, which explains why a store has rejected them.
+
+        If a renewal fails, botocore only logs that. It returns the expired keys, because AWS may still accept them.
+        """
+        if isinstance(self._credentials, RefreshableCredentials) and self._credentials.refresh_needed(0):
+            what = f"cannot use {self._url}: the login to AWS has expired, and its renewal has failed"
+            return StoreTrouble(what, self._advise(), "no-credentials")
+        return None
+
+    def _advise(self, error: Exception | None = None) -> str:
         if isinstance(error, MissingDependencyException):  # a profile from `aws login` needs a compiled extension
             export = f"aws configure export-credentials --format env{self._profile_option}"
             return f'take the keys from the aws command: eval "$({export})"'
         if self.settings.get("sso_session") or self.settings.get("sso_start_url"):
             return f"log in again: aws sso login{self._profile_option}"
         return f"try the login: aws sts get-caller-identity{self._profile_option}"
+
+
+@functools.cache
+def _open_session(profile: str | None, config: str, credentials: str, _variables: frozenset[tuple[str, str]]) -> Any:
+    """Return this process's session for these settings. It keeps its login, so a role with MFA asks only once."""
+    session = Session(session_vars=_METADATA_SETTINGS)
+    # With Session(profile=…), botocore would ignore a web identity in the environment.
+    session.get_component("config_store").set_config_provider("profile", ConstantProvider(profile))
+    session.set_config_variable("config_file", config)
+    session.set_config_variable("credentials_file", credentials)
+    session.set_default_client_config(Config(connect_timeout=5, read_timeout=10, retries={"max_attempts": 2}))
+    session.get_scoped_config()  # raises for an unusable profile, whose session must not be kept
+    return session
 
 
 def read_optional(url: str, env: Mapping[str, str]) -> Profile | None:

@@ -25,6 +25,8 @@ _KNOWN_TYPES = ("service_account", "authorized_user")
 _PRINT_TOKEN = ("auth", "application-default", "print-access-token")
 _TOKEN_LIFETIME = timedelta(minutes=10)
 """The shortest life that a token can be given."""
+_tokens: dict[tuple[str, str], dict[str, Any]] = {}
+"""This process's tokens, by the paths of gcloud and of the file with the credentials."""
 
 
 def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
@@ -42,7 +44,7 @@ def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
     if kind in ("", *_KNOWN_TYPES):
         return Access(options)
     if gcloud := shutil.which("gcloud"):
-        return Access(options, partial(_fetch_token, location.url, gcloud))
+        return Access(options, partial(_login, location.url, gcloud, file))
     raise StoreTrouble(
         f"cannot use {location.url}: {file} has credentials of the type {server_message(kind)}, "
         "and gcloud is not on PATH",
@@ -57,6 +59,14 @@ def _read_credentials_type(file: str) -> str:
         return str(json.loads(Path(file).read_bytes())["type"])
     except OSError, ValueError, LookupError, TypeError:
         return ""
+
+
+def _login(url: str, gcloud: str, file: str) -> dict[str, Any]:
+    """Return the token that all stores of this process share, and renew it after half of its life."""
+    token = _tokens.get((gcloud, file))
+    if not token or token["expires_at"] - datetime.now(UTC) < _TOKEN_LIFETIME / 2:
+        token = _tokens[gcloud, file] = _fetch_token(url, gcloud)
+    return token
 
 
 def _fetch_token(url: str, gcloud: str) -> dict[str, Any]:

@@ -177,6 +177,25 @@ def test_a_role_is_assumed(mock, profile):
     assert sum(b"Action=AssumeRole" in request.body for request in mock.requests) == 1
 
 
+def test_one_login_serves_every_opening_of_a_store(mock, profile):
+    profile(KEYS + ROLE)
+    mock.refuse(lambda request: b"Action=AssumeRole" in request.body, StoreAnswer(200, ASSUMED))
+    for _ in range(3):
+        mock.open().entries()
+    assert sum(b"Action=AssumeRole" in request.body for request in mock.requests) == 1
+
+
+def test_a_failed_renewal_is_named_when_the_store_rejects_the_expired_keys(mock, profile, monkeypatch):
+    profile("")
+    monkeypatch.setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", f"{mock.endpoint}/role")
+    expired = {"AccessKeyId": "container", "SecretAccessKey": "s", "Token": "t", "Expiration": "2020-01-01T00:00:00Z"}
+    mock.refuse(lambda request: request.path == "/role", StoreAnswer(200, json.dumps(expired)))
+    mock.refuse(lambda _: True, error(400, "ExpiredToken"))
+    caught = require_failure_without_secret(mock.open)
+    assert caught.reason == "no-credentials"
+    assert "AWS_ACCESS_KEY_ID" not in str(caught)
+
+
 def test_a_role_that_is_refused_never_falls_back_to_the_base_keys(mock, profile):
     profile(KEYS + ROLE)
     mock.refuse(
@@ -276,10 +295,12 @@ def test_the_metadata_service_is_not_asked_if_it_is_switched_off(mock, profile):
     assert mock.requests == []
 
 
-def test_a_profile_without_keys_leaves_the_machine_s_role(mock, profile, monkeypatch):
+@pytest.mark.parametrize("failures", [pytest.param(0, id="at once"), pytest.param(2, id="at the third attempt")])
+def test_a_profile_without_keys_leaves_the_machine_s_role(mock, profile, monkeypatch, failures):
     profile("region = eu-west-1\n")
     monkeypatch.delenv("AWS_EC2_METADATA_DISABLED")  # the metadata service is the mock
     keys = {"AccessKeyId": "machine", "SecretAccessKey": "s", "Token": "t", "Expiration": "2099-01-01T00:00:00Z"}
+    mock.refuse(lambda request: request.path.endswith("/role"), StoreAnswer(503), times=failures)
     mock.refuse(lambda request: request.path.endswith("/role"), StoreAnswer(200, json.dumps(keys)))
     mock.refuse(lambda request: request.path.startswith("/latest/"), StoreAnswer(200, "role"))
     mock.open().entries()
@@ -300,6 +321,8 @@ def test_gcloud_turns_other_credential_files_into_a_token(secure, program, monke
     program("gcloud", '[ "$*" = "auth application-default print-access-token" ] && echo printed')
     secure.open("gs").entries()
     assert [request.headers["Authorization"] for request in secure.requests] == ["Bearer printed"]
+    program("gcloud", "exit 1")
+    assert secure.open("gs").entries() == [], "the token serves the whole process"
 
 
 @pytest.mark.parametrize(
