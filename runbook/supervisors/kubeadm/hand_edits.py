@@ -146,7 +146,8 @@ class HandEdits:
                 continue
             volume = self.old.volumes[mount["name"]]
             name = volume["name"]
-            if volumes.get(name, volume) != volume:
+            is_mounted_elsewhere = any(other["name"] == name for place, other in mounts.items() if place != path)
+            if is_mounted_elsewhere and volumes[name] != volume:  # `kubeadm reset` finds etcd's data by the name
                 name = f"{name[:50]}-mirrored"
             volumes[name] = volume | {"name": name}
             mounts[path] = mount | {"name": name}

@@ -323,6 +323,14 @@ def test_what_a_webhook_added_is_left_out() -> None:
     assert mirror_pods.restore_manifest("kube-vip", pod) == manifest
 
 
+def test_a_volume_with_another_path_keeps_its_name(tmp_path: Path) -> None:
+    etcd = build_kubeadm_pod("etcd")
+    (volume,) = (volume for volume in etcd["spec"]["volumes"] if volume["name"] == "etcd-data")
+    volume["hostPath"]["path"] = "/var/lib/etcd-from-backup"
+    manifests = install_manifests(add_manifests_as_init(build_backup(tmp_path, etcd)))
+    assert {volume["name"] for volume in manifests["etcd"]["spec"]["volumes"]} == {"etcd-data", "etcd-certs"}
+
+
 def test_a_file_in_one_of_kubeadms_volumes_is_mounted_once(tmp_path: Path) -> None:
     stored = build_backup(
         tmp_path, build_kubeadm_pod("kube-apiserver", "--encryption-provider-config=/etc/ssl/certs/keys.yaml")
