@@ -16,6 +16,7 @@ import pyrage
 lazy from cryptography.exceptions import UnsupportedAlgorithm
 lazy from cryptography.hazmat.primitives import serialization as forms
 
+from runbook.base.files import decode_text
 from runbook.base.redaction.typed import mask_input
 
 IDENTITY_VARIABLE = "RUNBOOK_AGE_IDENTITY"
@@ -61,12 +62,12 @@ def _parse_identities(path: Path, data: bytes) -> tuple[Any, ...]:
             data = pyrage.passphrase.decrypt(data, _ask_passphrase(path, f"age -d -o COPY {shlex.quote(str(path))}"))
         except pyrage.DecryptError:
             raise NoKey(f"{path} cannot be decrypted with this passphrase") from None
-    if b"PRIVATE KEY-----" in data:
+    lines = [line.strip() for line in decode_text(data, "replace").splitlines()]
+    if any("PRIVATE KEY-----" in line for line in lines):
         try:
-            return (pyrage.ssh.Identity.from_buffer(_remove_passphrase(path, data)),)
+            return (pyrage.ssh.Identity.from_buffer(_remove_passphrase(path, "\n".join([*lines, ""]).encode())),)
         except pyrage.IdentityError as error:
             raise NoKey(f"the private key in {path} cannot be read: {error}") from None
-    lines = [line.strip() for line in data.decode("utf-8-sig", "replace").splitlines()]
     identities = []
     for line in lines:
         with contextlib.suppress(pyrage.IdentityError):  # a key of another kind must not hide the others

@@ -108,9 +108,10 @@ def test_an_invalid_age_recipient_is_refused(text: str) -> None:
         parse_recipient(text)
 
 
-def test_identities_are_read_from_a_key_file_with_comments(tmp_path: Path) -> None:
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_identities_are_read_from_a_key_file_with_comments(tmp_path: Path, encoding: str) -> None:
     file = tmp_path / "keys.txt"
-    file.write_text(f"# created: today\n# public key: {PUBLIC}\n{IDENTITY}\n")
+    file.write_text(f"# created: today\n# public key: {PUBLIC}\n{IDENTITY}\n", encoding, newline="\r\n")
     stored, told = seal(b"x")
     assert b"".join(UnsealedStream([stored], told, read_identities(file))) == b"x"
 
