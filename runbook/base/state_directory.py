@@ -6,8 +6,9 @@ import contextlib
 import fcntl
 import os
 import pwd
-import time
 from pathlib import Path
+
+from runbook.base import expiry
 
 DELETIONS = "deleted"
 RECORDS_OF_DELETIONS = "undeleted"
@@ -39,10 +40,11 @@ def remove_expired_deletions() -> None:
     """Remove the copies of deletions whose time is over, and the records of all that are gone."""
     with contextlib.suppress(OSError, RuntimeError):  # an account may have no home
         copies = state_path() / DELETIONS
-        for file in (file for pattern in ("*.sealed", "*.undone", ".*.part") for file in copies.glob(pattern)):
+        files = (file for pattern in ("*.sealed", "*.undone", ".*.part") for file in copies.glob(pattern))
+        lifetimes = dict.fromkeys(files, DELETIONS_DAYS * 86400)
+        for file in expiry.find_expired(lifetimes, state_path() / "overdue-deletions-v1.json"):
             with contextlib.suppress(OSError):
-                if time.time() - file.stat().st_mtime > DELETIONS_DAYS * 86400:
-                    file.unlink()
+                file.unlink()
         for file in (state_path() / RECORDS_OF_DELETIONS).glob("*.json"):
             if not (copies / f"{file.stem}.sealed").exists():
                 file.unlink()

@@ -113,7 +113,7 @@ class KeptCopy:
 
     @property
     def expires_at(self) -> datetime:
-        """When it is removed. Raises OSError."""
+        """Until when it stays at least. Raises OSError."""
         return self.saved_at + timedelta(days=DELETIONS_DAYS)
 
     def write(self, plain: bytes, secret: bytes) -> None:

@@ -15,7 +15,6 @@ import re
 import secrets
 import shutil
 import threading
-import time
 from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,7 +23,7 @@ import zstandard
 from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-from runbook.base import scratch
+from runbook.base import expiry, scratch
 from runbook.base.files import replace_file
 from runbook.base.state_directory import COPIES, state_path
 from runbook.model.plan import Plan
@@ -319,11 +318,9 @@ def _remove(directory: Path) -> None:
 
 def remove_expired() -> None:
     """Remove the copies whose time is over."""
-    for directory in _directories():
-        with contextlib.suppress(OSError):
-            max_age = _MAX_AGE_IF_HELD if _is_held(directory) else MAX_AGE
-            if directory.stat().st_mtime < time.time() - max_age:
-                _remove(directory)
+    lifetimes = {directory: _MAX_AGE_IF_HELD if _is_held(directory) else MAX_AGE for directory in _directories()}
+    for directory in expiry.find_expired(lifetimes, state_path() / "overdue-copies-v1.json"):
+        _remove(directory)
 
 
 def _remove_unusable() -> None:

@@ -26,6 +26,7 @@ from tests.support.cron_backups import PACKERS, at_revision, write
 from tests.support.fake.sessions import plan
 from tests.support.objects import run_command
 from tests.support.store import IDENTITY, PUBLIC, SAMPLE, FilledStore, pieces
+from tests.support.waits import let_a_day_pass
 
 GOOD = at_revision(1000)
 SIGNER = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
@@ -192,7 +193,7 @@ def test_a_warning_is_shown_if_no_host_gives_a_key(bastion, hosts, monkeypatch):
 
 
 @pytest.mark.parametrize("end", ["a day", "finish"])
-def test_a_kept_copy_is_removed_by_finish_or_by_age_even_if_a_host_has_its_key(bastion, end):
+def test_a_kept_copy_is_removed_by_finish_or_by_age_even_if_a_host_has_its_key(bastion, end, monkeypatch):
     bastion.keep_a_moment()
     log_out()
     (directory,) = shared_copy.copies_directory().iterdir()
@@ -200,14 +201,19 @@ def test_a_kept_copy_is_removed_by_finish_or_by_age_even_if_a_host_has_its_key(b
         assert shared_copy.remove_fetched()
     else:
         os.utime(directory, (0, directory.stat().st_mtime - shared_copy.MAX_AGE - 1))
+        shared_copy.remove_expired()
+        let_a_day_pass(monkeypatch)
     assert (bastion.has_the_moment(), directory.exists()) == (False, False)
 
 
-def test_any_command_removes_a_copy_whose_time_is_over(bastion):
+def test_any_command_removes_a_copy_whose_time_is_over(bastion, monkeypatch):
     bastion.keep_a_moment()
     (directory,) = shared_copy.copies_directory().iterdir()
     run_command("list", "--help")
     os.utime(directory, (0, directory.stat().st_mtime - shared_copy.MAX_AGE - 1))
+    run_command("list", "--help")
+    assert directory.exists(), "the clock may be wrong"
+    let_a_day_pass(monkeypatch)
     run_command("list", "--help")
     assert (directory.exists(), boot_key.read(directory.suffix[1:])) == (False, None)
 

@@ -28,6 +28,7 @@ from runbook.undelete.history import DeletionHistory
 from tests.support import repair_plans
 from tests.support.deleted_shop import SHOP, make_object
 from tests.support.snapshot_file import keyspace, snapshot
+from tests.support.waits import let_a_day_pass
 
 
 @pytest.fixture(autouse=True)
@@ -98,9 +99,12 @@ def test_extract_reads_the_copy_with_the_hosts_key(world, tmp_path):
     ("days", "files"),
     [pytest.param(6.9, 2, id="just under a week old"), pytest.param(7.1, 0, id="just over a week old")],
 )
-def test_any_command_removes_an_expired_copy(tmp_path, days, files):
+def test_any_command_removes_an_expired_copy(tmp_path, monkeypatch, days, files):
     undelete("ns/shop")
     os.utime(*tmp_path.glob("deleted/*"), (0, time.time() - days * 86400))
+    CliRunner().invoke(cli, ["status"])
+    assert len(list(tmp_path.glob("*deleted/*"))) == 2, "the clock may be wrong"
+    let_a_day_pass(monkeypatch)
     CliRunner().invoke(cli, ["status"])
     assert len(list(tmp_path.glob("*deleted/*"))) == files
 
