@@ -29,6 +29,7 @@ from runbook.planfile.locations import check_snapshot_url
 from runbook.planfile.sources import route_through_store, store_file_url
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
+from runbook.survey.copies.candidates import describe_opened
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.setup import FileStat
 from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource
@@ -290,4 +291,4 @@ def read_snapshot(argument: RequestedSnapshot) -> SnapshotCandidate:
     if argument.node or not argument.path:
         return SnapshotCandidate()
     with open_snapshot(Path(argument.path), Use.READ) as opened:
-        return replace(stored_snapshot.describe_opened(opened), url=f"file://{quote(argument.path)}")
+        return replace(describe_opened(opened), url=f"file://{quote(argument.path)}")

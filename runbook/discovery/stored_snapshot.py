@@ -9,8 +9,6 @@ from datetime import UTC, datetime
 
 from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused
-from runbook.cluster.identity import EMPTY, NOT_KUBERNETES
-from runbook.cluster.member_database import StoredMember
 from runbook.discovery.surveying import fingerprints_of
 from runbook.model.plan import Plan
 from runbook.model.recovery_url import parse_recovery, snapshot_part
@@ -21,14 +19,14 @@ from runbook.sources.foreign import names
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.flaws import Use
-from runbook.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
+from runbook.sources.opening.opener import Download, open_snapshot
 from runbook.sources.opening.stored import Backup
 from runbook.sources.selection import NoneFits, find, only_others_count
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import NO_DIRECTORY, Store, StoreTrouble
 from runbook.stores.host import HostStore
 from runbook.stores.known_location import open_known_store
-from runbook.stores.sidecar import Sidecar
+from runbook.survey.copies.candidates import describe_opened, describe_sidecar
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate, StoreState, UnreadSource
 
@@ -173,22 +171,6 @@ def _look_up_file(
     return source if reference.name else replace(source, damage=_describe_strange_owner(store, selection.name))
 
 
-def describe_sidecar(url: str, sidecar: Sidecar, *, is_latest: bool = False) -> SnapshotCandidate:
-    """Describe a snapshot of runbook. The latest snapshot changes, so a plan must not pin it."""
-    hints = [f"currently this is {sidecar.name}, from the cluster {sidecar.cluster}"] if is_latest else []
-    if keys := sidecar.stored.recipients:
-        hints.append(f"encrypted for {', '.join(keys)}: to decrypt it, set identityFile or RUNBOOK_AGE_IDENTITY")
-    return SnapshotCandidate(
-        url,
-        "" if is_latest else sidecar.sha256,
-        sidecar.revision,
-        hints=tuple(hints),
-        marked_empty=sidecar.suspect in (EMPTY, NOT_KUBERNETES),
-        size=sidecar.size,
-        recipients=keys,
-    )
-
-
 def read_backup(source: SnapshotCandidate, hosts: Sequence[HostFacts]) -> SnapshotCandidate:
     """Read the backup that an ``unread`` source means now. Raises Refused if it is unusable."""
     reference = reference_of(source.url)
@@ -228,23 +210,3 @@ def read_backup(source: SnapshotCandidate, hosts: Sequence[HostFacts]) -> Snapsh
     if state and reference.latest:
         state = replace(state, newest=selection.taken, failed=failed)
     return replace(snapshot, sha256="", hints=(f"currently this is {selection.name}",), store=state, unread=True)
-
-
-def describe_opened(opened: OpenedSnapshot, doubts: Sequence[str] = ()) -> SnapshotCandidate:
-    """Return the source that names exactly this backup."""
-    facts = opened.facts
-    warnings = [*doubts, *opened.warnings()]
-    members = tuple(
-        StoredMember(member.name, member.peer_urls, member.client_urls) for member in reversed(opened.content.members)
-    )
-    hints = ("sha256 is that of the unpacked snapshot",) if opened.unpacked.packing else ()
-    return SnapshotCandidate(
-        opened.url,
-        facts.sha256,
-        facts.revision,
-        not facts.has_trailer,
-        members,
-        "; ".join(warnings),
-        hints,
-        size=facts.size,
-    )

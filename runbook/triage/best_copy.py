@@ -3,43 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import UTC, datetime
+from functools import partial
 
 from runbook.base.text import list_first_few
-from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.history import read_events
 from runbook.sources.copies import in_store, lineage
-from runbook.sources.copies.copy import Copy, CopyKind, Presence
-from runbook.sources.copies.given_up import withhold_if_given_up
+from runbook.sources.copies.copy import Copy, CopyKind
 from runbook.sources.copies.ranking import Ranking, rank
 from runbook.sources.copies.timing import Timing, judge_timing
-from runbook.sources.foreign.belonging import OTHER_CA
+from runbook.survey.copies import disk_copies, old_data, orphan_logs
+from runbook.survey.copies.backups import Backups
+from runbook.survey.copies.deletions import find_deletions, select_deletions_to_undo
+from runbook.survey.copies.disk_copies import CopyOffer, SetAsideDirectory
+from runbook.survey.copies.gathering import CopyLocations, gather_copies, rank_offers, withhold_given_up
 from runbook.survey.facts.etcd import ClusterFacts, OtherSource, SetAsideMemberData
 from runbook.survey.facts.snapshot import FoundCopy, SearchedPlace, SnapshotCandidate
-from runbook.triage import disk_copies, given_snapshot, old_data, orphan_logs, run_records
-from runbook.triage.backups import Backups
-from runbook.triage.deletions import find_deletions, select_deletions_to_undo
-from runbook.triage.disk_copies import CopyOffer, SetAsideDirectory
+from runbook.triage import given_snapshot
 from runbook.triage.unread_source import find_unread_source
 
-_NEW_CA = "it does not contain the hosts' CA, so it is from another cluster, or from before the CA was replaced"
 _HELD_BACK = "it is the best copy that could be read, but the source that you named may be newer"
 _UNDECIDED = "nothing shows which history the cluster ran last, so you must choose"
-
-
-@dataclass(frozen=True)
-class CopyLocations:
-    """All that may hold the cluster's data. The members' ``disks`` were judged. Deletions count from ``since``."""
-
-    disks: Sequence[Disk]
-    set_aside: Sequence[SetAsideDirectory]
-    backups: Backups
-    prefix: str = ETCD_PREFIX
-    since: float = 0.0
-    deep: bool = False
-    """Whether a directory is read even if its position shows that another copy continues it."""
 
 
 def may_need_other_copies(cluster: ClusterFacts) -> bool:
@@ -56,7 +41,7 @@ def may_need_other_copies(cluster: ClusterFacts) -> bool:
 
 def choose_best_backup(backups: Backups) -> SnapshotCandidate:
     """Return the best of the backups that were read, without a look at any disk."""
-    offers = _withhold_given_up(list(backups.offers()), backups)
+    offers = withhold_given_up(list(backups.offers()), backups)
     ranking = rank([offer.copy for offer in offers])
     return _choose_snapshot_source(_find_best_offer(offers, ranking, CopyKind.BACKUP), ranking, backups)
 
@@ -64,13 +49,12 @@ def choose_best_backup(backups: Backups) -> SnapshotCandidate:
 def with_ranked_copies(cluster: ClusterFacts, locations: CopyLocations) -> ClusterFacts:
     """Return the facts with all copies, and with the best backup and the best disk as the sources. Raises OSError."""
     backups = locations.backups
-    offers, aside = _gather_offers(cluster, locations)
-    offers = _apply_ca_and_run_records(offers, backups)
-    logs = [] if cluster.dispute or cluster.survivor else orphan_logs.find_member_logs(cluster, locations.disks)
-    offers += _offer_with_orphan_log(offers, logs, locations)
-    offers, undecided = _withhold_competing_copies(cluster, _withhold_given_up(offers, backups))
-    ranking = _rank_offers(offers)
-    backups.searched += [SearchedPlace("", limit=saw) for saw in orphan_logs.describe_unused_logs(logs, ranking.chosen)]
+    offer_named = partial(given_snapshot.offer_named_source, backups, cluster, locations.disks, locations.prefix)
+    gathered = gather_copies(cluster, locations, offer_named)
+    offers, undecided = _withhold_competing_copies(cluster, gathered.offers)
+    ranking = rank_offers(offers)
+    unused_logs = orphan_logs.describe_unused_logs(gathered.logs, ranking.chosen)
+    backups.searched += [SearchedPlace("", limit=saw) for saw in unused_logs]
     _date_named_store(backups, offers)
     cluster = replace(cluster, undecided=undecided, unread_source=find_unread_source(backups, offers, ranking))
     cluster = _with_unread_warning(_with_sources(cluster, offers, ranking, locations))
@@ -86,7 +70,7 @@ def with_ranked_copies(cluster: ClusterFacts, locations: CopyLocations) -> Clust
         copies=tuple(_describe_copies(cluster, offers, ranking, backups)),
         searched=(*backups.searched, *(SearchedPlace("", limit=limit) for limit in _describe_limits(ranking, backups))),
         set_aside=tuple(
-            _describe_set_aside(directory, ranked[offer.copy.source]) for directory, offer in aside.items()
+            _describe_set_aside(directory, ranked[offer.copy.source]) for directory, offer in gathered.aside.items()
         ),
     )
 
@@ -138,98 +122,18 @@ def find_backup_before_deletion(cluster: ClusterFacts, backups: Backups) -> Snap
     return None
 
 
-def _gather_offers(
-    cluster: ClusterFacts, locations: CopyLocations
-) -> tuple[list[CopyOffer], dict[SetAsideDirectory, CopyOffer]]:
-    """Read all that may matter. Return every copy, and those of the directories again."""
-    backups = locations.backups
-    members = list(disk_copies.offer_member_data(cluster, locations.disks))
-    survivor = next((offer.disk for offer in members if offer.copy.source == cluster.survivor), None)
-    known = [offer.copy for offer in members]
-    continuing = None if locations.deep or cluster.began_empty else known
-    aside = disk_copies.offer_set_aside_data(
-        locations.set_aside, backups.wanted, backups.records, survivor, continuing, locations.prefix
-    )
-    known += [offer.copy for offer in aside.values()]
-    backups.read_store(known, is_restore_due=not cluster.is_viable)
-    named = list(given_snapshot.offer_named_source(backups, cluster, locations.disks, locations.prefix))
-    backups.read_hosts([*known, *(offer.copy for offer in named)])
-    backups.reading.look_for_restores(backups.with_runbook_copies(known), samples=cluster.serves_its_data)
-    others = [*aside.values(), *named, *backups.offers()]
-    if any(offer.copy.unusable in ("", OTHER_CA) for offer in others):
-        members = list(disk_copies.offer_member_data(cluster, locations.disks, locations.prefix))
-    if cluster.serves_its_data and cluster.survivor and members:
-        serving = members[0].copy
-        others = [
-            offer
-            for offer in others
-            if offer.disk or not old_data.was_saved_meanwhile(offer.copy, serving, locations.disks)
-        ]
-    return _drop_duplicates([*members, *others]), aside
-
-
-def _apply_ca_and_run_records(offers: Sequence[CopyOffer], backups: Backups) -> list[CopyOffer]:
-    """Add what the hosts' CA and the runs' records say of each copy."""
-    copies = [offer.copy for offer in offers]
-    fitting = [copy for copy in copies if not (copy.unusable or copy.withheld)]
-    copies = [_reconsider_other_ca(copy, fitting) for copy in copies]
-    copies = list(
-        run_records.withhold_replaced_by_repairs(copies, [offer.copy for offer in offers if offer.is_kept_by_run])
-    )
-    return [replace(offer, copy=copy) for offer, copy in zip(offers, backups.records.mark_copies(copies), strict=True)]
-
-
-def _withhold_given_up(offers: Sequence[CopyOffer], backups: Backups) -> list[CopyOffer]:
-    return [replace(offer, copy=withhold_if_given_up(offer.copy, backups.forks)) for offer in offers]
-
-
-def _reconsider_other_ca(copy: Copy, fitting: Sequence[Copy]) -> Copy:
-    """Return the copy as withheld instead of unusable, if only its CA suggests that it is of another cluster.
-
-    The copy stays unusable if its UID also differs from the UID of the data that fits.
-    """
-    if copy.unusable != OTHER_CA:
-        return copy
-    uids = {other.uid for other in fitting if other.evidence >= copy.evidence}
-    if uids and copy.uid not in uids:
-        return copy
-    return replace(copy, unusable="", withheld=copy.withheld or _NEW_CA)
-
-
-def _offer_with_orphan_log(
-    offers: Sequence[CopyOffer], logs: Sequence[Disk], locations: CopyLocations
-) -> list[CopyOffer]:
-    by_source = {offer.copy.source: offer for offer in offers}
-    usable = [copy for copy in _rank_offers(offers).copies if not copy.unusable] if logs else []
-    usable.sort(key=lambda copy: (copy.presence is not Presence.NAMED, bool(copy.withheld)))
-    bases = [by_source[copy.source] for copy in usable if not by_source[copy.source].unplanned_host]
-    continued = orphan_logs.apply_to_best_base(logs, bases, locations.disks, locations.prefix)
-    return [continued] if continued else []
-
-
 def _withhold_competing_copies(
     cluster: ClusterFacts, offers: list[CopyOffer]
 ) -> tuple[list[CopyOffer], tuple[str, ...]]:
     """Withhold all copies if histories compete. Also return the rivals, unless the members' own dispute names them."""
     if cluster.dispute:
         return [replace(offer, copy=replace(offer.copy, withheld=disk_copies.DISPUTED)) for offer in offers], ()
-    ranking = _rank_offers(offers)
+    ranking = rank_offers(offers)
     if not ranking.rivals or cluster.is_viable:
         return offers, ()
     judged = {copy.source: replace(copy, withheld=copy.withheld or _UNDECIDED) for copy in ranking.copies}
     withheld = [replace(offer, copy=judged[offer.copy.source]) for offer in offers]
     return withheld, tuple(copy.source for copy in ranking.rivals)
-
-
-def _rank_offers(offers: Sequence[CopyOffer]) -> Ranking:
-    return rank([offer.copy for offer in offers])
-
-
-def _drop_duplicates(offers: Sequence[CopyOffer]) -> list[CopyOffer]:
-    by_source: dict[str, CopyOffer] = {}
-    for offer in offers:
-        by_source.setdefault(offer.copy.source, offer)
-    return list(by_source.values())
 
 
 def _find_best_offer(offers: Sequence[CopyOffer], ranking: Ranking, *kinds: CopyKind) -> CopyOffer | None:

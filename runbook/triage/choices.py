@@ -9,6 +9,7 @@ from runbook.base.text import listed
 from runbook.model.repair import Repair
 from runbook.model.repairs import Add, Fence, Renew, Replace, Restart, advise_client_restart
 from runbook.survey.cause import Cure
+from runbook.survey.copies.young_log import LACKS_WRITES
 from runbook.survey.facts.etcd import ClusterFacts, CompetingHistory, MemberDataState, MemberFacts, list_names
 from runbook.triage.situation import Situation
 from runbook.triage.way import LostWrites, Rank, Way, Work, join_evidence, make_repair
@@ -16,7 +17,6 @@ from runbook.triage.ways.replace_member import ReplaceMembers
 from runbook.triage.ways.restart import RestartStopped
 from runbook.triage.ways.restoring import find_restore_blockers, losses_after, why_no_restore
 from runbook.triage.ways.survivor import FromSurvivor, with_last_writes
-from runbook.triage.young_log import LACKS_WRITES
 
 
 @dataclass(frozen=True)

@@ -19,6 +19,8 @@ from runbook.model.transport import Hosts
 from runbook.sources.copies.timing import Timing
 from runbook.survey import members as own_views
 from runbook.survey.cause import Cure
+from runbook.survey.copies import history_contents
+from runbook.survey.copies.deletions import is_undo_window_closing
 from runbook.survey.discovering.cluster import is_serving_voter
 from runbook.survey.facts import Facts, HostFacts, etcd_prefix
 from runbook.survey.facts.etcd import (
@@ -32,19 +34,9 @@ from runbook.survey.facts.etcd import (
 )
 from runbook.survey.members import process_of
 from runbook.survey.requests import PATIENT_TIMEOUT, etcdctl
-from runbook.triage import (
-    best_copy,
-    depth,
-    etcd_hashes,
-    given_snapshot,
-    history_contents,
-    membership,
-    unexamined,
-    unnamed_hosts,
-)
+from runbook.triage import best_copy, depth, etcd_hashes, given_snapshot, membership, unexamined, unnamed_hosts
 from runbook.triage.choices import assume_history_is_right
 from runbook.triage.decision import decide
-from runbook.triage.deletions import is_undo_window_closing
 from runbook.triage.last_history import with_last_history
 from runbook.triage.search import CopySearch
 from runbook.triage.situation import Situation

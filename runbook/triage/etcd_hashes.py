@@ -22,11 +22,11 @@ from runbook.model.services import ETCD
 from runbook.model.step import Command, Target
 from runbook.model.transport import Hosts
 from runbook.supervisors.registry import supervisor
+from runbook.survey.copies import hashes
 from runbook.survey.facts import Facts
 from runbook.survey.facts.etcd import ClusterFacts, MemberFacts
 from runbook.survey.facts.gaps import NotChecked
 from runbook.survey.requests import etcdctl
-from runbook.triage import hashes
 
 LOGGED_HASHES_SCRIPT = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
 _LOG_LINES = 20_000

@@ -33,9 +33,9 @@ from runbook.stores import bundles, catalogue
 from runbook.supervisors.kubeadm.reverting import rules
 from runbook.supervisors.kubeadm.reverting.host import ManifestCopy, ManifestHost
 from runbook.supervisors.kubeadm.reverting.search import ManifestSearch, config_after
+from runbook.survey.copies.disk_copies import find_workspaces
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.services import FormerManifest, FormerManifestChoice
-from runbook.triage.disk_copies import find_workspaces
 from runbook.triage.examine import ProgressCallback
 from runbook.triage.repair_plans import PlanWriter, describe_write_error, make_plans_directory
 from runbook.triage.situation import Situation

@@ -7,8 +7,6 @@ import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import IO
-from urllib.parse import unquote, urlsplit
 
 from runbook.base import scratch
 from runbook.base.errors import Refused
@@ -16,21 +14,19 @@ from runbook.cluster.identity import BY_WORKLOADS, ClusterMarks, ClusterProfile,
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.candidate import started_empty
-from runbook.members.recovery.disks import Disk, HostDisk
+from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.rebuild import open_database, refusing_damage
-from runbook.model.snapshot_url import is_store_reference
 from runbook.sources.copies import copy as copies
 from runbook.sources.copies.copy import Copy, CopyState, Presence, SetupEvidence, copy_from_content
 from runbook.sources.copies.ranking import EMPTY
-from runbook.sources.download import UNAVAILABLE, open_stored
-from runbook.sources.opening import held_copy
 from runbook.sources.opening.flaws import NO_TRAILER, Flaw, Flawed, Use
 from runbook.sources.opening.opener import OpenedSnapshot, open_snapshot
+from runbook.survey.copies.backups import Backups
+from runbook.survey.copies.candidates import open_plain_file
+from runbook.survey.copies.disk_copies import CopyOffer
 from runbook.survey.facts.etcd import ClusterFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource
-from runbook.triage.backups import Backups
-from runbook.triage.disk_copies import CopyOffer
 from runbook.triage.local_directories import offer_directories
 from runbook.triage.unread_source import describe_missing_key
 
@@ -162,27 +158,4 @@ def read_snapshot_marks(cluster: ClusterFacts, disks: Sequence[Disk]) -> Cluster
             marks = Keyspace(open_database(file), stack.enter_context(scratch.create_file(0))).marks(cluster.setup)
             is_named = not (cluster.snapshot.searched or cluster.snapshot.store)
             return marks if marks.set_up or is_named else ClusterMarks()  # cron also saves a cluster that started empty
-    return None
-
-
-def open_plain_file(
-    snapshot: SnapshotCandidate, disks: Sequence[Disk], stack: contextlib.ExitStack
-) -> IO[bytes] | None:
-    """Open the snapshot; None if it cannot be read yet, for example because only the plan will name its key."""
-    if copy := held_copy.reopen(snapshot.url):
-        return stack.enter_context(copy)
-    parts = urlsplit(snapshot.url)
-    if is_store_reference(snapshot.url):
-        with contextlib.suppress(*UNAVAILABLE):  # a known revision shows that the store answers
-            return stack.enter_context(open_stored(snapshot.url)) if snapshot.revision else None
-        return None
-    if parts.query or parts.path.endswith("/"):
-        return None
-    if parts.scheme == "file":
-        return stack.enter_context(Path(unquote(parts.path)).open("rb"))
-    disk = next((disk for disk in disks if disk.name == parts.netloc), None)
-    if parts.scheme == "host" and isinstance(disk, HostDisk):
-        copy = stack.enter_context(scratch.create_file(0))
-        disk.download(parts.path, copy)
-        return copy
     return None

@@ -12,9 +12,9 @@ from runbook.members.recovery import note_texts
 from runbook.members.recovery.candidate import LogRelation, relate_logs
 from runbook.members.recovery.disks import Disk
 from runbook.sources.copies.copy import CopyKind
+from runbook.survey.copies.disk_copies import DISPUTED
 from runbook.survey.facts.etcd import ClusterFacts, LastHistory, MemberDataState, MemberFacts
 from runbook.survey.facts.snapshot import FoundCopy
-from runbook.triage.disk_copies import DISPUTED
 from runbook.triage.ways.restoring import why_no_restore
 
 

@@ -14,9 +14,9 @@ from runbook.etcd_files.wal.summary import LogTail
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.sources.copies.copy import Copy, CopyKind, CopyState
 from runbook.sources.foreign.belonging import OTHER_CA, WantedCluster
+from runbook.survey.copies.disk_copies import MAX_VERIFIED, TOO_MANY_DIRECTORIES, CopyOffer, verify_directory
+from runbook.survey.copies.member_data import list_members
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.triage.disk_copies import MAX_VERIFIED, TOO_MANY_DIRECTORIES, CopyOffer, verify_directory
-from runbook.triage.member_data import list_members
 
 
 def offer_directories(urls: Sequence[str], wanted: WantedCluster, setup: Setup, prefix: str) -> Iterator[CopyOffer]:

@@ -22,7 +22,7 @@ from runbook.survey.cause import Layer
 from runbook.survey.causes.nodes import NETWORK_NOT_READY, NODE_NOT_READY
 from runbook.survey.facts.etcd import ClusterFacts, MemberFacts
 from runbook.triage.decision import WAYS
-from runbook.triage.deletions import choose_history_keeper
+from runbook.triage.history_keeper import choose_history_keeper
 from runbook.triage.plan_checks import PlanChecks, has_unignorable
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand

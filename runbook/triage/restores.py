@@ -26,12 +26,12 @@ from runbook.sources.copies import search
 from runbook.sources.copies.timing import Timing
 from runbook.stores.sidecar import is_name
 from runbook.survey.cause import Cure
+from runbook.survey.copies.deletions import select_deletions_to_undo
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ADMIN
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.survey.moved_hosts import MovedHost, find_moved_hosts
-from runbook.triage.deletions import select_deletions_to_undo
 from runbook.triage.newer_copies import NewerOption
 from runbook.triage.plan_checks import has_unignorable
 from runbook.triage.repair_plans import PlanWriter, describe_write_error, make_plans_directory

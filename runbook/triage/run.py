@@ -15,10 +15,11 @@ from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts
 from runbook.model.login_options import HostArgument, LoginOptions
 from runbook.survey.analyzers.overload import patient_triage_step
 from runbook.survey.cause import Cure
+from runbook.survey.copies import forked_members
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.etcd import ClusterFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.triage import forked_members, membership, restores, unnamed_hosts
+from runbook.triage import membership, restores, unnamed_hosts
 from runbook.triage.awaited_nodes import with_open_run_first
 from runbook.triage.choices import HistoryChoice, find_only_choice, list_choices
 from runbook.triage.decision import RESTORES, WAYS, decide, with_fence_first

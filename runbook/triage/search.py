@@ -22,13 +22,15 @@ from runbook.sources.copies import search
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.stores.base import Store
 from runbook.survey.collecting import Visit, collect
+from runbook.survey.copies import disk_copies, member_data
+from runbook.survey.copies.backups import Backups, SearchedHost
+from runbook.survey.copies.disk_copies import SetAsideDirectory
+from runbook.survey.copies.gathering import CopyLocations
 from runbook.survey.discovering.data import AUTHORITIES, BACKUPS
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import ClusterFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.triage import best_copy, disk_copies, given_snapshot, member_data
-from runbook.triage.backups import Backups, SearchedHost
-from runbook.triage.disk_copies import SetAsideDirectory
+from runbook.triage import best_copy, given_snapshot
 
 
 @dataclass
@@ -78,9 +80,7 @@ class CopySearch:
         """Return the facts with all copies. Raises OSError for this machine's disk."""
         backups = self._open_backups(cluster, disks)
         with self._open_set_aside(backups) as aside:
-            return best_copy.with_ranked_copies(
-                cluster, best_copy.CopyLocations(disks, aside, backups, prefix, since, deep)
-            )
+            return best_copy.with_ranked_copies(cluster, CopyLocations(disks, aside, backups, prefix, since, deep))
 
     def find_backup_before_deletion(self, cluster: ClusterFacts, disks: Sequence[Disk]) -> SnapshotCandidate | None:
         """Return the backup in the named store that undoes the deletions, if the best one is from after them."""

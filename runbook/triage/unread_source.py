@@ -9,9 +9,9 @@ from runbook.base.text import list_first_few, listed
 from runbook.sources.copies.copy import CopyState
 from runbook.sources.copies.newer_unread import NewerBackupUnread
 from runbook.sources.copies.ranking import Ranking
+from runbook.survey.copies.backups import Backups
+from runbook.survey.copies.disk_copies import CopyOffer
 from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource, is_part_of
-from runbook.triage.backups import Backups
-from runbook.triage.disk_copies import CopyOffer
 
 
 def find_unread_source(backups: Backups, offers: Sequence[CopyOffer], ranking: Ranking) -> UnreadSource | None:

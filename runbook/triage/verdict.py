@@ -17,12 +17,12 @@ from runbook.sources.copies.copy import CopyKind, CopyState
 from runbook.sources.copies.timing import Timing
 from runbook.survey.analyzers.api import REFUSED_WRITE
 from runbook.survey.cause import COMMAND_DETAIL, Cure, InspectionStep, Layer, Problem
+from runbook.survey.copies.deletions import describe_deletions, select_deletions_to_undo
 from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberDataState
 from runbook.survey.members import is_quorum_unknown
 from runbook.triage import evidence
 from runbook.triage.choices import HistoryChoice
 from runbook.triage.decision import RESTORES, WAYS, is_restore_needless
-from runbook.triage.deletions import describe_deletions, select_deletions_to_undo
 from runbook.triage.evidence import LABEL_WIDTH, format_steps
 from runbook.triage.grouping import ProblemGroup, describe_evidence, group_by, group_problems, merge_sentences
 from runbook.triage.newer_copies import NewerOption

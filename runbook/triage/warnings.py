@@ -8,9 +8,10 @@ from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.cluster.kubeadm_objects import UPLOAD_CONFIG
 from runbook.survey import migrations
+from runbook.survey.copies.deletions import is_undo_window_closing, select_deletions_to_undo
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
 from runbook.triage.decision import WAYS
-from runbook.triage.deletions import choose_history_keeper, is_undo_window_closing, select_deletions_to_undo
+from runbook.triage.history_keeper import choose_history_keeper
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way
 from runbook.triage.ways.fence import FenceEmpty

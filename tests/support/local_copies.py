@@ -12,8 +12,9 @@ from runbook.sources.copies import search
 from runbook.sources.foreign.belonging import WantedCluster
 from runbook.stores.base import SEARCH_DEPTH
 from runbook.stores.files import LocalStore
+from runbook.survey.copies.backups import Backups, SearchedHost
+from runbook.survey.copies.gathering import CopyLocations
 from runbook.triage import best_copy
-from runbook.triage.backups import Backups, SearchedHost
 
 
 def arguments(part, data="/no/data", places=(), *, work=(), workspace="/no/runs", user=0, most=search.MAX_FILES):
@@ -58,6 +59,4 @@ def with_copies(c, home, hosts=(), *, snapshot="", disks=(), aside=(), wanted=No
         stores,
         wanted or WantedCluster([m.node for m in c.members], by_kubeadm=True),
     )
-    return best_copy.with_ranked_copies(
-        replace(c, snapshot=backups.given), best_copy.CopyLocations(disks, aside, backups)
-    )
+    return best_copy.with_ranked_copies(replace(c, snapshot=backups.given), CopyLocations(disks, aside, backups))

@@ -14,7 +14,7 @@ from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.rebuild import open_database
 from runbook.members.recovery.sources import build_from_members
 from runbook.model.plan import Recovery
-from runbook.triage.member_data import judge_disks
+from runbook.survey.copies.member_data import judge_disks
 from tests.support.snapshot_file import keyspace
 from tests.support.wal import CLUSTER, LogFiles, proto, put
 from tests.support.written_disks import CONFIG, THREE, url

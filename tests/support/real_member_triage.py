@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from runbook.cluster.identity import BY_KUBEADM, Setup
+from runbook.survey.copies.member_data import judge_disks
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
-from runbook.triage.member_data import judge_disks
 from tests.support import members as real
 from tests.unit.triage.sketches import cluster
 

@@ -10,6 +10,7 @@ from runbook.cluster.repair_files import RESET_ADVICE
 from runbook.model.repair import Repair
 from runbook.model.repairs import Add, Fence, Remove, Renew, Replace
 from runbook.survey.cause import NEEDS_TO_GET_NEW_DATA, NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
+from runbook.survey.copies.young_log import LACKS_WRITES
 from runbook.survey.facts.etcd import FORKED, ClusterFacts, MemberDataState, MemberFacts, list_names
 from runbook.triage.situation import Situation
 from runbook.triage.way import (
@@ -25,7 +26,6 @@ from runbook.triage.way import (
 )
 from runbook.triage.ways.fence import find_hosts_serving_empty
 from runbook.triage.ways.undelete import UndeleteObjects
-from runbook.triage.young_log import LACKS_WRITES
 
 JOIN_COMMAND = "`kubeadm join --control-plane`"
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 from runbook.model.recovery_url import with_option
 from runbook.sources.copies.timing import Timing
 from runbook.survey.cause import Cure
+from runbook.survey.copies.young_log import LACKS_WRITES
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
 from runbook.triage.situation import Situation
 from runbook.triage.way import LostWrites, Rank, Way, join_evidence
@@ -17,7 +18,6 @@ from runbook.triage.ways.restoring import (
     find_restore_blockers,
     losses_after,
 )
-from runbook.triage.young_log import LACKS_WRITES
 
 
 class FromSurvivor(RestoreRule):

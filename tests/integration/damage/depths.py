@@ -18,8 +18,9 @@ import pytest
 from runbook.cluster import identity
 from runbook.etcd_files.wal import log_end
 from runbook.survey.cause import Cure
+from runbook.survey.copies import member_data
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
-from runbook.triage import depth, disk_reading, member_data, membership
+from runbook.triage import depth, disk_reading, membership
 from tests.integration.damage.cases import Case
 from tests.integration.damage.corpus import DATABASE
 from tests.support.shell_host import ShellHost, target

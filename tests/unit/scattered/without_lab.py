@@ -27,13 +27,13 @@ from runbook.sources.opening import held_copy
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore
 from runbook.survey.cause import Cure
+from runbook.survey.copies import own_snapshots
+from runbook.survey.copies.backups import Backups, SearchedHost
+from runbook.survey.copies.disk_copies import SetAsideDirectory
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
 from runbook.survey.facts.setup import DatabaseOnDisk, FileStat
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.triage import own_snapshots
-from runbook.triage.backups import Backups, SearchedHost
-from runbook.triage.disk_copies import SetAsideDirectory
 from runbook.triage.run import replay
 from runbook.triage.search import CopySearch
 from runbook.triage.ways.restoring import find_source

@@ -16,7 +16,7 @@ from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.selection import find
 from runbook.stores import bundles, catalogue
 from runbook.stores.sidecar import SUFFIX, StoredBundle
-from runbook.triage.own_snapshots import RunbookStore
+from runbook.survey.copies.own_snapshots import RunbookStore
 from tests.support.memory_store import SHA256, MemoryStore
 from tests.support.mock_store import error, running_mock_store
 from tests.support.store import NOW

@@ -14,9 +14,9 @@ from runbook.model.repairs import Add, repairs_for_journal, repairs_in_header
 from runbook.planfile.load import read
 from runbook.survey import saved
 from runbook.survey.cause import Cure
+from runbook.survey.copies.history_contents import compare_histories
 from runbook.survey.facts.etcd import CompetingHistory, MemberListEntry, ObjectSample
 from runbook.triage.choices import list_choices
-from runbook.triage.history_contents import compare_histories
 from runbook.triage.repair_plans import render_plan
 from runbook.triage.run import replay
 from tests.support import members as real

@@ -16,11 +16,11 @@ from runbook.cli.triage import triage
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.members.recovery.history import LogEvent
 from runbook.survey.cause import Cure
+from runbook.survey.copies.deletions import find_deletions
+from runbook.survey.copies.member_data import judge_disks
 from runbook.survey.facts.etcd import MemberDataState, NamespaceDeletion
 from runbook.survey.facts.snapshot import SnapshotCandidate
 from runbook.triage.decision import RESTORES
-from runbook.triage.deletions import find_deletions
-from runbook.triage.member_data import judge_disks
 from runbook.triage.report import TriageReport
 from runbook.triage.way import LostWrites
 from runbook.triage.ways.investigate import list_investigation_steps

@@ -17,10 +17,10 @@ from runbook.model.repairs import Add, Remove, Replace
 from runbook.model.step import RunInputs
 from runbook.survey import saved
 from runbook.survey.cause import Cure
+from runbook.survey.copies.history_contents import compare_histories
+from runbook.survey.copies.member_data import judge_disks
 from runbook.survey.facts.etcd import MemberDataState
-from runbook.triage.history_contents import compare_histories
 from runbook.triage.last_history import with_last_history
-from runbook.triage.member_data import judge_disks
 from runbook.triage.run import replay
 from tests.support.repair_plans import plan
 from tests.support.snapshot_file import keyspace, revision

@@ -7,12 +7,12 @@ import pytest
 from runbook.sources.copies.copy import CopyKind, CopyState
 from runbook.survey import saved
 from runbook.survey.cause import Cure
+from runbook.survey.copies.history_contents import compare_histories
+from runbook.survey.copies.member_data import judge_disks
 from runbook.survey.facts.etcd import LastHistory, MemberDataState
 from runbook.survey.facts.snapshot import FoundCopy, SnapshotCandidate
 from runbook.triage.choices import find_only_choice
-from runbook.triage.history_contents import compare_histories
 from runbook.triage.last_history import with_last_history
-from runbook.triage.member_data import judge_disks
 from runbook.triage.run import replay
 from tests.support.passed_over_disks import WIPED, HostWithDisk, disks_of
 from tests.support.split_histories import split_cluster

@@ -17,11 +17,11 @@ from runbook.operate.late_rollback.rollback_source import SetAsideData
 from runbook.sources.copies.copy import Copy
 from runbook.supervisors.static_pods.observer import parse_exit
 from runbook.survey.cause import Cure
+from runbook.survey.copies import orphan_logs
+from runbook.survey.copies.disk_copies import CopyOffer
 from runbook.survey.exits import find_exit_cause
 from runbook.survey.facts.etcd import COPIED, EMPTIED, MemberDataState
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.triage import orphan_logs
-from runbook.triage.disk_copies import CopyOffer
 from runbook.triage.report import TriageReport
 from runbook.triage.ways.replace_member import find_members_to_replace
 from tests.support import members as real

@@ -16,7 +16,7 @@ from runbook.cluster.identity import Identity
 from runbook.members.recovery import as_copy
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.stores.sidecar import with_signature
-from runbook.triage.disk_copies import SetAsideDirectory
+from runbook.survey.copies.disk_copies import SetAsideDirectory
 from tests.support.cluster_data import CONFIG, NAMESPACE, UID, namespace_json
 from tests.support.following import FollowedStore
 from tests.support.local_copies import with_copies

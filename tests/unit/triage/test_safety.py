@@ -12,8 +12,8 @@ from runbook.etcd_files.wal.reader import WalReader
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.procedures.etcd.repair.sequence import build_procedure
 from runbook.survey.cause import Cure
+from runbook.survey.copies.member_data import judge_disks
 from runbook.triage.disk_reading import _with_alarms
-from runbook.triage.member_data import judge_disks
 from tests.unit.triage.sketches import cluster, decide, work_of
 
 

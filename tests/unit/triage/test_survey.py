@@ -17,11 +17,12 @@ from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.model.plan import Plan
 from runbook.model.step import Result
 from runbook.survey.cause import Cure
+from runbook.survey.copies import hashes
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import MemberDataState, MemberListEntry
 from runbook.survey.facts.member import MemberState
 from runbook.survey.facts.setup import RegisteredNodes
-from runbook.triage import hashes, membership
+from runbook.triage import membership
 from runbook.triage.disk_reading import _with_alarms
 from tests.support.local_copies import listing
 from tests.unit.triage.sketches import cluster, decide, facts_of

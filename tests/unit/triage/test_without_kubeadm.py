@@ -11,9 +11,9 @@ from runbook.cluster.identity import BY_WORKLOADS
 from runbook.etcd_files.format.position import Position
 from runbook.members.recovery.disks import CopiedDisk, DiskState, DiskVerdict
 from runbook.survey.cause import Cure
+from runbook.survey.copies import deletions, member_data
 from runbook.survey.facts.etcd import MemberDataState
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.triage import deletions, member_data
 from runbook.triage.way import Way
 from tests.support import written_disks
 from tests.support.written_disks import KeptEntries, member, wiped

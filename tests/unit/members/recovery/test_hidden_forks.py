@@ -8,9 +8,9 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.operate.late_rollback.rollback_source import SetAsideData
+from runbook.survey.copies.history_contents import compare_histories
+from runbook.survey.copies.member_data import judge_disks
 from runbook.triage.choices import list_choices
-from runbook.triage.history_contents import compare_histories
-from runbook.triage.member_data import judge_disks
 from runbook.triage.way import LostWrites
 from tests.support.members import notes_by_id
 from tests.support.passed_over_disks import (

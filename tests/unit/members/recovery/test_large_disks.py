@@ -36,8 +36,8 @@ from runbook.model.step import Result
 from runbook.operate.late_rollback import rollback_source
 from runbook.procedures import kept_data
 from runbook.stores.copying import on_host, shared_copy
+from runbook.survey.copies.deletions import find_deletions, with_deletions
 from runbook.survey.facts.etcd import ClusterFacts
-from runbook.triage.deletions import find_deletions, with_deletions
 from tests.support import wal
 from tests.support.check_facts import survey_answers
 from tests.support.members import b64, cluster, disks_of, recover

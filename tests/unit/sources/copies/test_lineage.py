@@ -12,8 +12,8 @@ from runbook.sources.copies.lineage import Relation, has_more, relate
 from runbook.sources.copies.ranking import rank
 from runbook.sources.copies.search import Hit
 from runbook.survey.cause import Cure
-from runbook.triage import old_data
-from runbook.triage.run_records import SwapRecord
+from runbook.survey.copies import old_data
+from runbook.survey.copies.run_records import SwapRecord
 from tests.support.inventories import packed
 from tests.unit.triage.sketches import changed, cluster, decide, report, work_of
 

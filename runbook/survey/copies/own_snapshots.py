@@ -11,7 +11,6 @@ from typing import Any
 
 from runbook.base import age_keys
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, OTHER
-from runbook.discovery import stored_snapshot
 from runbook.members.followed import restoring, segment
 from runbook.members.followed.as_copies import IntactLog, backup_of, follow_log, read_snapshot
 from runbook.members.recovery.moment import rfc3339
@@ -29,10 +28,11 @@ from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar, cluster_of, is_name
+from runbook.survey.copies import candidates
+from runbook.survey.copies.disk_copies import CopyOffer
+from runbook.survey.copies.snapshot_series import SnapshotSeries
 from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.triage.disk_copies import CopyOffer
-from runbook.triage.snapshot_series import SnapshotSeries
 
 SMALL_SNAPSHOT_BYTES = 16 << 20
 """Bytes of a snapshot that is read in any case: its metadata file does not show a restore without a bump."""
@@ -142,7 +142,7 @@ class RunbookStore:
         """Judge a snapshot by its content if this machine can decrypt it, and else by its metadata file."""
         url = self._url(sidecar)
         copy = copy_from_sidecar(url, sidecar)
-        source = stored_snapshot.describe_sidecar(url, sidecar)
+        source = candidates.describe_sidecar(url, sidecar)
         objection = self.wanted.find_objection_to_uid(copy.uid)
         is_certain = bool(copy.uid and self.wanted.uids)
         is_needed = not (objection or _is_overtaken(copy, known))
@@ -156,7 +156,7 @@ class RunbookStore:
         if read_file:
             copy = read_file.copy
             if read_file.opened:
-                opened_source = stored_snapshot.describe_opened(read_file.opened)
+                opened_source = candidates.describe_opened(read_file.opened)
                 source = replace(source, members=opened_source.members, damage=opened_source.damage)
                 is_certain = self.wanted.is_certain(read_file.opened.content)
                 objection = self.wanted.find_objection(read_file.opened.content)
@@ -181,7 +181,7 @@ class RunbookStore:
         """Let the plan name the store, as the user has: a snapshot that is saved meanwhile is better, or suspect."""
         url = f"{self.store.url}?{LATEST}"
         held_copy.add_alias(source.url, url)
-        hints = stored_snapshot.describe_sidecar(url, newest, is_latest=True).hints
+        hints = candidates.describe_sidecar(url, newest, is_latest=True).hints
         source = replace(source, url=url, sha256="", hints=hints)
         return replace(offer, copy=replace(offer.copy, source=url), snapshot=source)
 

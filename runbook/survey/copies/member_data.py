@@ -22,6 +22,8 @@ from runbook.members.recovery.election import OUTSIDE_HISTORY, elect, elect_undi
 from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.members.recovery.raft_order import Election, Standing
 from runbook.model.recovery_url import FRESHEST
+from runbook.survey.copies import forked_members, hashes, young_log
+from runbook.survey.copies.deletions import with_deletions
 from runbook.survey.facts.etcd import (
     COPIED,
     DATA_STATE_BY_REFUSAL,
@@ -33,8 +35,6 @@ from runbook.survey.facts.etcd import (
     MemberListEntry,
     OtherSource,
 )
-from runbook.triage import forked_members, hashes, young_log
-from runbook.triage.deletions import with_deletions
 
 LOSS_WITHOUT_LOG = (
     "the writes after revision {}, which were only in the log; a running etcd saves writes to its database within 0.1 s"

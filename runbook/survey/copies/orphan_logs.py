@@ -23,11 +23,11 @@ from runbook.members.remote_reader import Unreadable
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import with_option
 from runbook.sources.copies.copy import Copy, CopyKind, Presence, RaftPosition
+from runbook.survey.copies.candidates import open_plain_file
+from runbook.survey.copies.disk_copies import CopyOffer
+from runbook.survey.copies.member_data import list_members
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, OtherSource
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.triage.disk_copies import CopyOffer
-from runbook.triage.given_snapshot import open_plain_file
-from runbook.triage.member_data import list_members
 
 _MAX_TRIES = 5
 """How many copies are opened for that. Each has a position within the log."""

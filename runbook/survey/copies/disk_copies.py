@@ -23,10 +23,10 @@ from runbook.planfile import load as planfile
 from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import Copy, CopyKind, CopyState, Presence, SetupEvidence, with_misfits
 from runbook.sources.foreign.belonging import OTHER_CA, WantedCluster
+from runbook.survey.copies.member_data import LOSS_WITHOUT_LOG, list_members
+from runbook.survey.copies.run_records import SwapRecord
 from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, OtherSource, SetAsideMemberData
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.triage.member_data import LOSS_WITHOUT_LOG, list_members
-from runbook.triage.run_records import SwapRecord
 
 MAX_VERIFIED = 9
 """The most directories that are copied and verified, those with the highest revisions."""

@@ -20,9 +20,8 @@ from runbook.members.recovery.disks import Disk, HostDisk
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent, read_events
 from runbook.members.recovery.moment import NAMESPACES, rfc3339
 from runbook.members.remote_reader import Unreadable
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, NamespaceDeletion
+from runbook.survey.facts.etcd import ClusterFacts, NamespaceDeletion
 from runbook.survey.facts.gaps import NotChecked
-from runbook.triage.situation import Situation
 
 QUIET_BURST_SECONDS = 60
 """Seconds between two deletions of one accident if nothing else was written: going back then loses nothing more."""
@@ -102,20 +101,6 @@ def select_deletions_to_undo(all_deletions: Sequence[NamespaceDeletion]) -> Sequ
 def is_undo_window_closing(cluster: ClusterFacts) -> bool:
     """Return True if the next compaction drops the revisions before a deletion."""
     return any(deletion.revision > cluster.compacted for deletion in cluster.deletions)
-
-
-def choose_history_keeper(situation: Situation) -> str:
-    """Return the member whose database a repair should copy first; "" if none needs to, or none can."""
-    cluster = situation.cluster
-    usable = (
-        member
-        for member in cluster.members
-        if member.data is MemberDataState.INTACT or (member.unread and not member.is_broken)
-    )
-    able = [
-        member for member in usable if situation.disks(member).has_room_for_copy and not (member.bare or member.blamed)
-    ]
-    return max(able, key=lambda member: member.revision).name if able and is_undo_window_closing(cluster) else ""
 
 
 def describe_deletions(burst: Sequence[NamespaceDeletion]) -> str:

@@ -18,8 +18,8 @@ from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.moment import lease_time, rfc3339
 from runbook.members.recovery.note_texts import printable_names
 from runbook.members.remote_reader import Unreadable
+from runbook.survey.copies import young_log
 from runbook.survey.facts.etcd import ClusterFacts, CompetingHistory, ObjectSample
-from runbook.triage import young_log
 
 MAX_NAMES = 1000
 """The most objects of one list whose names are kept."""

@@ -15,7 +15,6 @@ from urllib.parse import unquote
 
 from runbook.base.text import list_first_few, plural
 from runbook.cluster import writers
-from runbook.discovery import stored_snapshot
 from runbook.etcd_files.format.content import Content
 from runbook.members.followed import restoring
 from runbook.model.fork import NO_FORKS, Forks, UnusedRecord
@@ -38,11 +37,11 @@ from runbook.sources.signatures import Unsigned
 from runbook.stores import fork_records
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sidecar import Sidecar, is_name
+from runbook.survey.copies import candidates, positions
+from runbook.survey.copies.disk_copies import HOST_NOT_IN_PLAN, CopyOffer
+from runbook.survey.copies.own_snapshots import RunbookStore
+from runbook.survey.copies.run_records import SwapRecord
 from runbook.survey.facts.snapshot import SearchedPlace, SnapshotCandidate, UnreadSource, is_part_of
-from runbook.triage import positions
-from runbook.triage.disk_copies import HOST_NOT_IN_PLAN, CopyOffer
-from runbook.triage.own_snapshots import RunbookStore
-from runbook.triage.run_records import SwapRecord
 
 ANOTHER_SNAPSHOT_NAMED = "you have named another snapshot"
 
@@ -159,9 +158,9 @@ class Backups:
         match earlier_backups.find_before(self._named_store, revision, self.given.cluster, self.wanted):
             case Sidecar() as sidecar:
                 url = earlier_backups.url_of(self._named_store, sidecar)
-                return replace(stored_snapshot.describe_sidecar(url, sidecar), cluster=self.given.cluster)
+                return replace(candidates.describe_sidecar(url, sidecar), cluster=self.given.cluster)
             case OpenedSnapshot() as opened:
-                return stored_snapshot.describe_opened(opened)
+                return candidates.describe_opened(opened)
         return None
 
     def read_store(self, known: Sequence[Copy] = (), *, is_restore_due: bool = False) -> None:
@@ -260,9 +259,7 @@ class Backups:
             ):
                 return
             best, choice = choose_foreign_backup(shelf, reference.moment, objection=self.wanted.find_objection)
-            source = stored_snapshot.describe_opened(
-                best.usable_snapshot, [warning.saw for warning in choice.warnings()]
-            )
+            source = candidates.describe_opened(best.usable_snapshot, [warning.saw for warning in choice.warnings()])
             self.given = replace(source, store=self.given.store)
 
     def read_hosts(self, known: Sequence[Copy] = ()) -> None:
@@ -347,7 +344,7 @@ class Backups:
             if read_file.opened:
                 doubts = () if is_kept else self._find_doubts(read_file.copy.source, read_file.opened.content)
                 source = replace(
-                    stored_snapshot.describe_opened(read_file.opened, doubts), searched=bool(host) and not is_kept
+                    candidates.describe_opened(read_file.opened, doubts), searched=bool(host) and not is_kept
                 )
             yield CopyOffer(
                 read_file.copy, source, unplanned_host=host.unplanned_address if host else "", is_kept_by_run=is_kept

@@ -12,7 +12,7 @@ from runbook.sources.copies import lineage
 from runbook.sources.copies.copy import CopyState
 from runbook.stores.catalogue import Catalogue
 from runbook.stores.sidecar import Sidecar
-from runbook.triage.disk_copies import CopyOffer
+from runbook.survey.copies.disk_copies import CopyOffer
 
 
 @dataclass
