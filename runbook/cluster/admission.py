@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import re
 import shlex
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
 from runbook.base.untrusted import Untrusted
@@ -63,7 +63,20 @@ def service_with_ready_pod(endpoints: Untrusted, lost_nodes: Collection[str]) ->
 
 def suspend_command(kubeconfig: str, configuration: str, names: Iterable[str]) -> str:
     """Return the command that lets requests pass while these webhooks do not answer. No webhook can refuse it."""
-    patch = {"webhooks": [{"name": name, "failurePolicy": "Ignore"} for name in names]}
+    return format_policy_patch(kubeconfig, configuration, names, "Ignore")
+
+
+def format_policy_patch(
+    kubeconfig: str,
+    configuration: str,
+    names: Iterable[str],
+    policy: str,
+    annotations: Mapping[str, str | None] | None = None,
+) -> str:
+    """Return the command that sets the failurePolicy of these webhooks. An annotation that is None is removed."""
+    patch: dict[str, object] = {"webhooks": [{"name": name, "failurePolicy": policy} for name in names]}
+    if annotations:
+        patch["metadata"] = {"annotations": annotations}
     kind, _, name = configuration.partition("/")
     text = json.dumps(patch, separators=(",", ":"))
     return shlex.join(["kubectl", "patch", kind, name, "-p", text, "--kubeconfig", kubeconfig])

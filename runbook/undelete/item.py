@@ -82,6 +82,8 @@ class ParcelItem:
     volume: str = ""
     reclaim_policy: str = ""
     """For a claim: its volume, and the policy that the source has for that."""
+    claim: list[str] = field(default_factory=list)
+    """For a volume: the namespace and the name of its claim."""
     addresses: list[str] = field(default_factory=list)
     """For a Service: its cluster IPs and node ports."""
     balanced: bool = False

@@ -7,9 +7,13 @@ UNKNOWN_CLUSTER = "unknown-cluster"
 MEANWHILE = "meanwhile"
 CHANGES = "changes"
 NEW = "new"
+NEW_WITH_DATA = "new-with-data"
 NOT_SCALED_DOWN = "not-scaled-down"
 GITOPS = "gitops"
 MISTAKE_RETURNS = "mistake-returns"
+
+TASKS = (NEW_WITH_DATA,)
+"""The result of the run repeats these notes as work by hand, although they have no command."""
 
 LEFT_ALONE_FILE = "left-alone"
 """In the run's directory on the host. A rollback journals its first line, which the result shows."""

@@ -274,6 +274,8 @@ def _note_fields_of_kind(item: ParcelItem, body: Json, metadata: DeletionMetadat
         item.reclaim_policy = metadata.policies.get(volume, "")
     elif item.id.kind == VOLUME:
         item.reclaim_policy = field_at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
+        if claim := field_at(body, ("spec", "claimRef")):
+            item.claim = [claim.get("namespace", ""), claim.get("name", "")]
     elif item.id.kind == SERVICE:
         item.addresses = addresses_of(body)
         item.balanced = field_at(body, ("spec", "type")) == "LoadBalancer"

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed
@@ -18,6 +16,7 @@ from runbook.etcd_files.objects.index import label
 from runbook.etcd_files.objects.order import wave_of
 from runbook.undelete import content, managers, note_ids, selection
 from runbook.undelete.deletion import capture
+from runbook.undelete.deletion_advice import describe_new_objects
 from runbook.undelete.item import (
     CONFLICT,
     UPDATE,
@@ -31,9 +30,6 @@ from runbook.undelete.item import (
 from runbook.undelete.packing import ParcelBuilder
 from runbook.undelete.parcel import Packer, ParcelNote
 from runbook.undelete.reversal import Reversal, States, Versions, is_kept_by_cluster
-
-_MAX_OBJECTS_TO_DELETE = 2000
-"""So many new objects fit into the command that deletes them."""
 
 
 def build_parcel(
@@ -52,30 +48,9 @@ def build_parcel(
         item.content = content.content_digest(wanted)
         builder.packer.add(item, {}, None, {})
     builder.packer.add_summary(_summarize(list(reversal.updates), created))
-    for note in _find_notes(reversal, states):
+    for note in _find_notes(reversal, states, read):
         builder.packer.add_note(note)
     return builder.build()
-
-
-def describe_new_objects(new: Sequence[Json], *, is_after_restore: bool) -> ParcelNote:
-    """Return the note about the objects that the earlier state lacks, with the command that deletes them."""
-    ids = [id_of(body) for body in new]
-    by_namespace = defaultdict(list)
-    for object_id in ids[:_MAX_OBJECTS_TO_DELETE]:
-        by_namespace[object_id.namespace].append(f"{object_id.kind.lower()}/{object_id.name}")
-    commands = [
-        shlex.join(("kubectl", "delete", *(("-n", namespace) if namespace else ()), *names))
-        for namespace, names in sorted(by_namespace.items(), reverse=True)  # a namespace itself comes last
-    ]
-    if is_after_restore:
-        saw = f"these objects were deleted before the restore, which has brought them back: {list_briefly(ids)}"
-        do = "keep them if their deletion was the mistake, and delete only those that somebody has deleted on purpose"
-    else:
-        saw = f"the earlier state lacks these objects, and a revert deletes nothing: {list_briefly(ids)}"
-        do = "delete them yourself if they are part of the mistake"
-    if len(ids) > _MAX_OBJECTS_TO_DELETE:
-        do += f" (the command has the first {_MAX_OBJECTS_TO_DELETE})"
-    return ParcelNote(note_ids.NEW, saw, do, [str(object_id) for object_id in ids], command=" && ".join(commands))
 
 
 def _pack_deleted(
@@ -123,7 +98,7 @@ def _summarize(updated: Sequence[bytes], created: Sequence[bytes]) -> Json:
     return summary
 
 
-def _find_notes(reversal: Reversal, states: States) -> Iterator[ParcelNote]:
+def _find_notes(reversal: Reversal, states: States, read: selection.ReadObject) -> Iterator[ParcelNote]:
     if names := [label(key) for key in reversal.already_back]:
         yield ParcelNote("already-back", f"these have their earlier content already: {list_briefly(names)}", "", names)
     if names := [label(key) for key in reversal.retained]:
@@ -140,8 +115,7 @@ def _find_notes(reversal: Reversal, states: States) -> Iterator[ParcelNote]:
     if names := [label(key) for key in reversal.emptied]:
         saw = f"these deleted volumes had the reclaim policy Delete, and do not come back: {list_briefly(names)}"
         yield ParcelNote("volumes-left-out", saw, "if their disks still exist, name the volumes too", names)
-    if reversal.new:
-        yield describe_new_objects(reversal.new, is_after_restore=states.is_after_restore)
+    yield from describe_new_objects(reversal.new, states.now, read, is_after_restore=states.is_after_restore)
     bodies = [body for versions in reversal.updates.values() for body in (versions.wanted, versions.now)]
     bodies += reversal.deleted.values()
     if tools := add_ons.find_managing_tools(name for body in bodies for name in _list_marks(body)):

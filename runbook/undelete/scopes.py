@@ -77,6 +77,7 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
     object_scope = Scope(kind, namespace, in_full=kind in (NAMESPACE, CLAIM, VOLUME))
     in_full = object_scope._replace(in_full=True)
     volumes = [Scope(VOLUME, in_full=True)] if item.volume else []
+    claims = [Scope(CLAIM, item.claim[0], in_full=True)] if item.claim else []
     owners = [Scope(kind_with_group(owner), namespace) for owner in item.owners]
     aggregated = [Scope(API_SERVICE, in_full=True)] if kind == NAMESPACE else []
     is_base = Wave(item.wave).place < Wave.CUSTOM.place
@@ -88,14 +89,15 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
             return [
                 object_scope,
                 *volumes,
+                *claims,
                 *owners,
                 *aggregated,
                 *(Scope(shared_kind, in_full=True) for shared_kind in shared),
             ]
         case Purpose.VOLUMES:
-            return [object_scope, *volumes, Scope(NAMESPACE, in_full=True)] if volumes else []
+            return [object_scope, *volumes, Scope(NAMESPACE, in_full=True)] if volumes or claims else []
         case Purpose.DELETION:
-            return [object_scope, *aggregated]
+            return [object_scope, *claims, *aggregated]
         case Purpose.BASE:
             return [object_scope, *volumes] if is_base else []
         case Purpose.ACCOUNTS:
@@ -103,7 +105,7 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
         case Purpose.REST:
             return [] if is_base or item.wave == Wave.CLAIM_LIMITS else [object_scope]
         case Purpose.OWNERS:
-            return [object_scope, *owners] if owners else []
+            return [object_scope, *owners, *claims] if owners or claims else []
         case Purpose.STATUS:
             schedules = [
                 owner_scope._replace(in_full=True)
@@ -118,8 +120,8 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
                 return [Scope(kind, namespace, managers=True), *owners]
             return [object_scope, *volumes] if item.over_limit else []
         case Purpose.WORK:
-            if volumes or item.available or item.outdated:
-                return [in_full, *volumes]
+            if volumes or claims or item.available or item.outdated:
+                return [in_full, *volumes, *claims]
             return [object_scope] if item.part else []
         case Purpose.UNDO:  # an object without a namespace may have dependents in any
             below = [Scope(ALL, namespace)]
@@ -144,6 +146,8 @@ def _scopes_for_update(purpose: Purpose, item: ParcelItem) -> list[Scope]:
 def lines(purpose: Purpose, items: Iterable[ParcelItem]) -> Iterator[str]:
     """Yield one line for each call of kubectl: the depth, the kinds, and the namespace."""
     wanted = {scope for item in items for scope in scopes_for(purpose, item)}
+    if purpose is Purpose.WORK:  # somebody may have suspended one for this run
+        wanted.update(Scope(kind, in_full=True) for kind in WEBHOOKS)
     if len({scope.namespace for scope in wanted} - {""}) > _MAX_SINGLE_NAMESPACES:
         wanted = {scope._replace(namespace="") for scope in wanted}
     calls = defaultdict(list)

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 
 from runbook.base.untrusted import ParseError
 from runbook.etcd_files.objects.controlled import is_made_by
+from runbook.undelete import deletion_advice
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.item import LEASE, NAMESPACE, SERVICE, SERVICE_ACCOUNT, VOLUME, ObjectId, list_briefly
 from runbook.undelete.managers import is_edited_by_others
@@ -44,9 +45,9 @@ def describe_objection(view: ClusterObjects) -> str:
         live.id for live in doomed.values() if live.uid not in created_uids and not _is_derived(view, live, doomed)
     ]:
         objections.append(f"delete what this run has not created: {list_briefly(others)}")
-    if edited := [live.id for live in _find_edited(view)]:
-        do = "delete them yourself if nobody needs those changes"
-        objections.append(f"delete objects that somebody has changed since: {list_briefly(edited)} ({do})")
+    if edited := list(_find_edited(view)):
+        names = _list_with_advice(view, edited, "nobody needs those changes")
+        objections.append(f"delete objects that somebody has changed since: {names}")
     if finalizers := [
         f"{name} of {live.id}"
         for live in doomed.values()
@@ -54,12 +55,23 @@ def describe_objection(view: ClusterObjects) -> str:
         if name not in _HARMLESS_FINALIZERS
     ]:
         objections.append(f"run the finalizer {list_briefly(finalizers)}")
-    if unrecorded := [live.id for live in _find_unrecorded(view) if live.uid not in doomed]:
-        do = "delete them yourself if this run created them"
-        objections.append(
-            f"leave objects that this run may have created, but has no record of: {list_briefly(unrecorded)} ({do})"
-        )
+    if unrecorded := [live for live in _find_unrecorded(view) if live.uid not in doomed]:
+        names = _list_with_advice(view, unrecorded, "this run created them")
+        objections.append(f"leave objects that this run may have created, but has no record of: {names}")
     return f"the undo would {'; and '.join(objections)}" if objections else ""
+
+
+def _list_with_advice(view: ClusterObjects, objects: Sequence[LiveObject], condition: str) -> str:
+    """Name the objects, and advise deleting them under this condition, unless that may erase data."""
+    bodies = {live.uid: live.body for live in view.live.values()}
+    owner_uids = deletion_advice.find_owner_uids(
+        (live.body for live in view.live.values() if deletion_advice.holds_data(live.id.kind)),
+        lambda references: (bodies[reference["uid"]] for reference in references if reference["uid"] in bodies),
+    )
+    names = list_briefly(live.id for live in objects)
+    if any(deletion_advice.takes_data_along(live.body, owner_uids) for live in objects):
+        return f"{names} (Kubernetes would erase data with them, so keep them, and close the run)"
+    return f"{names} (delete them yourself if {condition})"
 
 
 def _find_edited(view: ClusterObjects) -> Iterator[LiveObject]:

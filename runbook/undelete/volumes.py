@@ -1,12 +1,13 @@
-"""What has become of the volume of a deleted claim. Pure."""
+"""What has become of the volume of a deleted claim, and of the claim of a deleted volume. Pure."""
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 from enum import Enum, auto
 
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
-from runbook.undelete.item import VOLUME, ObjectId, ParcelItem
+from runbook.undelete.item import CLAIM, VOLUME, ObjectId, ParcelItem
 
 POLICY = "spec.persistentVolumeReclaimPolicy"
 RETAIN = "Retain"
@@ -62,17 +63,48 @@ def _fate_of_existing(item: ParcelItem, volume: LiveObject, claim: LiveObject | 
 
 def find_endangered(view: ClusterObjects) -> list[LiveObject]:
     """Return the volumes whose data Kubernetes is about to delete, also those that are being deleted themselves."""
-    unclaimed = []
+    endangered = {}
     for item in view.items:
         volume = view.live.get(volume_of(item))
         if volume and _fate_of_existing(item, volume, view.find_lasting(item.id)) in (
             VolumeFate.WAITS,
             VolumeFate.PASSED_OVER,
         ):
-            unclaimed.append(volume)
+            endangered[volume.id] = volume
+        elif item.id.kind == VOLUME and item.id in view.live and not view.find_lasting(item.id):
+            endangered[item.id] = view.live[item.id]
     return [
-        volume for volume in unclaimed if volume.get(POLICY) not in (None, RETAIN) and volume.get("spec.claimRef.uid")
+        volume
+        for volume in endangered.values()
+        if volume.get(POLICY) not in (None, RETAIN) and volume.get("spec.claimRef.uid")
     ]
+
+
+def find_surviving_claims(view: ClusterObjects) -> Iterator[tuple[LiveObject, LiveObject]]:
+    """Yield each of the run's volumes that exists, with a claim for it that the run does not create."""
+    coming = {item.id for item in view.items if item.script_name in view.created}
+    for item in view.items:
+        volume = view.live.get(item.id)
+        if not (volume and item.claim):
+            continue
+        claim = view.find_lasting(ObjectId(CLAIM, *item.claim))
+        if not claim or claim.id in coming or claim.get("spec.volumeName") != item.id.name:
+            continue
+        if [volume.get("spec.claimRef.namespace"), volume.get("spec.claimRef.name")] == item.claim:
+            yield volume, claim
+
+
+def describe_held_volumes(view: ClusterObjects, kubeconfig: str) -> str:
+    """Return how to end the deletion of the volumes whose claims still exist; "" if there are none."""
+    held = [volume.id.name for volume, _ in find_surviving_claims(view) if not view.find_lasting(volume.id)]
+    if not held:
+        return ""
+    patch = '{"metadata":{"finalizers":null},"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
+    command = shlex.join(("kubectl", "patch", "pv", *held, "--type=merge", "-p", patch, "--kubeconfig", kubeconfig))
+    return (
+        "a deleted volume stays Terminating as long as its claim exists. Keep the claim, and remove the volume's "
+        f"finalizers, which leaves its disk alone. The run then creates the volume again, and binds it: {command}"
+    )
 
 
 def find_emptied(view: ClusterObjects) -> list[ObjectId]:

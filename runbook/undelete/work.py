@@ -87,6 +87,22 @@ def free_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
         yield _patch(released, {"spec": {"claimRef": {"uid": None, "resourceVersion": None}}})
 
 
+def binding_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
+    """Yield the changes that bind the volumes to their surviving claims.
+
+    Such a claim is Lost, and Kubernetes binds it again only to a volume that has the claim's UID.
+    """
+    for volume, claim in volumes.find_surviving_claims(view):
+        if view.find_lasting(volume.id) and not volume.get("spec.claimRef.uid"):
+            yield _patch([volume], {"spec": {"claimRef": {"uid": claim.uid}}})
+
+
+def link_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
+    """Yield the changes of all references by UID: to owners, and from a volume to its claim."""
+    yield from binding_changes(view)
+    yield from owner_changes(view)
+
+
 def describe_pending_deletions(view: ClusterObjects) -> str:
     """Return which objects are not gone yet, and what holds them; "" if there is none."""
     dying = [view.live[item.id] for item in view.items if item.id in view.live and not view.find_lasting(item.id)]
@@ -117,6 +133,12 @@ def find_silent_apis(view: ClusterObjects) -> list[LiveObject]:
         if is_down or api.get("spec.service.namespace") in dying:
             silent.append(api)
     return silent
+
+
+def advise_on_pending_deletions(view: ClusterObjects, kubeconfig: str) -> str:
+    """Return what somebody must do before a deletion can end; "" if nothing is known."""
+    advice = (describe_setting_aside(view, kubeconfig), volumes.describe_held_volumes(view, kubeconfig))
+    return "; ".join(filter(None, advice))
 
 
 def describe_setting_aside(view: ClusterObjects, kubeconfig: str) -> str:

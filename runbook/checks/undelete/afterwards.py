@@ -12,15 +12,16 @@ from runbook.base.untrusted import ParseError
 from runbook.checks.surveyed import (
     ExaminingCheck,
 )
-from runbook.checks.undelete.beforehand import ADVICE_BY_VOLUME_FATE, GET_THE_OLD_OBJECT, MAX_JOURNALLED_NAMES
+from runbook.checks.undelete.beforehand import ADVICE_BY_VOLUME_FATE, MAX_JOURNALLED_NAMES
 from runbook.model import check_ids
 from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
-from runbook.model.finding import NOT_BACK, Finding
+from runbook.model.finding import NOT_BACK, TASK, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.undelete import cluster_objects, roles, source_comparison, volumes
+from runbook.undelete import cluster_objects, roles, source_comparison, volumes, webhooks
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
+from runbook.undelete.deletion_advice import READ_THE_OLD_OBJECT
 from runbook.undelete.item import JOB, POD, ObjectId, ParcelItem, count_available, count_outdated, list_briefly
 from runbook.undelete.scopes import Purpose
 
@@ -106,7 +107,7 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
             yield with_names(report("", saw, "find out what refuses or deletes them"), comparison.missing)
         if comparison.differing:
             saw = f"these objects differ from the source: {comparison.differences()}"
-            yield with_names(self.warns("", saw, GET_THE_OLD_OBJECT), comparison.differing)
+            yield with_names(self.warns("", saw, READ_THE_OLD_OBJECT), comparison.differing)
         if comparison.unmanaged:
             saw = f"these objects lack their old field managers: {list_briefly(comparison.unmanaged)}"
             do = "the next server-side apply needs --force-conflicts, and removes no field"
@@ -139,11 +140,19 @@ class UndeletedWork(Check, id="UndeletedWork"):
         """
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
             try:
-                yield from self._judge_workloads(
-                    plan, cluster_objects.parse_objects(cluster_objects.require_output(result))
-                )
+                cluster = cluster_objects.parse_objects(cluster_objects.require_output(result))
             except ParseError as error:
                 yield self.blocks(node.name, f"cannot list the objects: {error}", CHECK_AND_RESUME)
+                continue
+            yield from self._judge_workloads(plan, cluster)
+            for configuration, names in webhooks.find_suspended(cluster).items():
+                saw = f"the webhook {list_briefly(names)} of {configuration} is still suspended"
+                command = webhooks.enforce_command(node.paths.kubeconfig, configuration, names)
+                yield self._as_task(saw, f"once its pods are ready, enforce it again on {node.name}", command)
+
+    def _as_task(self, saw: str, do: str, command: str = "") -> Finding:
+        """Return a warning that the result repeats as work by hand."""
+        return self.warns("", saw, do, {TASK: [f"{saw}; {do}", command]})
 
     def _judge_workloads(self, plan: Plan, cluster: ClusterObjects) -> Iterator[Finding]:
         hopeless: set[ObjectId] = set()
@@ -158,6 +167,7 @@ class UndeletedWork(Check, id="UndeletedWork"):
             must_work = item.id not in hopeless and (item.volume or (item.available and plan.verify.pods))
             if must_work and (live := cluster.find_created(item)) and not _is_working(item, live):
                 idle.append(live)
+        idle += [claim for _, claim in volumes.find_surviving_claims(cluster) if claim.get("status.phase") != "Bound"]
         if waiting := list_briefly(live.id for live in idle if live.get("status") is not None):
             yield self.blocks(
                 "", f"these objects are not bound, or have fewer available pods than before: {waiting}", self.advice

@@ -25,8 +25,9 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.undelete import cluster_objects, parcel, source_comparison, volumes, work
+from runbook.undelete import cluster_objects, note_ids, parcel, source_comparison, volumes, webhooks, work
 from runbook.undelete.cluster_objects import ClusterObjects
+from runbook.undelete.deletion_advice import READ_THE_OLD_OBJECT
 from runbook.undelete.item import (
     JOB,
     NAMESPACE,
@@ -60,17 +61,13 @@ ADVICE_BY_VOLUME_FATE = {
     ),
     VolumeFate.PASSED_OVER: (
         "these PersistentVolumes stay unused, because their claims were created again with other volumes",
-        "stop the pods that use the new claims, delete those claims, and type this command again: "
-        "it brings back the saved claims",
+        "both the old and the new volumes may have data, so keep both. To use an old volume, follow "
+        "docs/reference/objects.md",
     ),
 }
 NOTHING_TO_UNDELETE = {"no_work": True}
 """The ``data`` of the finding that no step would change anything."""
 EXISTING = "existing"
-GET_THE_OLD_OBJECT = (
-    "to get an old object back, delete the new one and undelete it, "
-    "or read the old one from the saved copy with `runbook snapshot extract`"
-)
 MAX_JOURNALLED_NAMES = 20_000
 """So many names leave the journal room for further verifications. The undo goes by the host's list, which has all."""
 _MAX_NAMES_PER_NOTE = 2000
@@ -208,7 +205,7 @@ class Undeletable(
                 *work.retain_changes(cluster),
                 *work.free_changes(cluster),
                 *work.service_account_changes(cluster),
-                *work.owner_changes(cluster),
+                *work.link_changes(cluster),
             ]
             do = "to get the earlier content of an object that still exists, use `runbook snapshot extract`"
             yield self.warns("", "there is no object to create", do, {} if patches else NOTHING_TO_UNDELETE)
@@ -217,8 +214,9 @@ class Undeletable(
             if note.copies:
                 data["copies"] = note.copies
             do = note.do
-            if note.command:
+            if note.command or note.id in note_ids.TASKS:
                 data[TASK] = [f"{note.saw}; {note.do}", note.command]
+            if note.command:
                 is_short = len(note.command) <= _MAX_COMMAND_LENGTH
                 do += f": {note.command}" if is_short else "; the result of the run shows the command"
             yield self.warns("", note.saw, do, data) if note.do else self.ok("", note.saw, data)
@@ -244,7 +242,7 @@ class Undeletable(
             yield self.warns(
                 "",
                 saw,
-                GET_THE_OLD_OBJECT,
+                READ_THE_OLD_OBJECT,
                 {"about": "differing", "names": list(comparison.differing)[:_MAX_NAMES_PER_NOTE]},
             )
 
@@ -313,7 +311,7 @@ def _warn_of_losses(cluster: ClusterObjects, to_create: Sequence[ParcelItem]) ->
         yield (
             "owners",
             f"an owner of these objects does not come back: {orphans}",
-            "undelete the owner too, or remove these objects yourself when you no longer need them",
+            "undelete the owner too, or else no controller manages these objects",
         )
     if jobs := list_briefly((item.id for item in to_create if item.id.kind in (JOB, POD) and not item.part), 40):
         do = (
@@ -331,7 +329,7 @@ def _warn_of_losses(cluster: ClusterObjects, to_create: Sequence[ParcelItem]) ->
             "rollouts-lost",
             "these workloads were in a rollout and have been created again, "
             f"so the run does not bring their earlier versions back: {lost}",
-            GET_THE_OLD_OBJECT,
+            READ_THE_OLD_OBJECT,
         )
     if rolling := list_briefly(item.id for item in to_create if item.outdated):
         saw = f"these workloads were in a rollout, and each pod comes back in the version that it had: {rolling}"
@@ -346,7 +344,7 @@ def _warn_of_hindrances(
             "the run waits until the deletion has finished; if a finalizer's controller is gone, "
             "remove that finalizer yourself"
         )
-        yield "finalizers", saw, work.describe_setting_aside(cluster, kubeconfig) or do
+        yield "finalizers", saw, work.advise_on_pending_deletions(cluster, kubeconfig) or do
     groups = [item.api_version.partition("/")[0] for item in to_create if item.wave == Wave.CUSTOM]
     if groups:
         saw = f"the operators of {list_briefly(groups)} see their resources for a moment without status and owners"
@@ -359,14 +357,20 @@ def _warn_of_hindrances(
             ),
         )
     patterns = _list_resource_patterns(cluster, to_create)
+    hooks_by_configuration = defaultdict(list)
     for service, hooks in _group_webhooks(cluster).items():
-        if "true" in webhook_pods[service].out.split():
-            continue
-        for hook in hooks:
-            if patterns.intersection(hook.resources):
-                saw = f"the webhook {hook.name} may refuse the objects, because its Service {service} has no ready pod"
-                suspend = admission.suspend_command(kubeconfig, hook.configuration, [hook.name])
-                yield "webhooks", saw, f"suspend it until its pods run: {suspend}"
+        if "true" not in webhook_pods[service].out.split():
+            for hook in (hook for hook in hooks if patterns.intersection(hook.resources)):
+                hooks_by_configuration[hook.configuration].append(hook)
+    suspended = webhooks.find_suspended(cluster)
+    for configuration, hooks in hooks_by_configuration.items():
+        names = [hook.name for hook in hooks]
+        saw = (
+            f"the webhook {list_briefly(names)} may refuse the objects, because its Service "
+            f"{list_briefly(hook.service for hook in hooks)} has no ready pod"
+        )
+        suspend = webhooks.suspend_command(kubeconfig, configuration, [*suspended.get(configuration, ()), *names])
+        yield "webhooks", saw, f"suspend it until its pods run: {suspend}"
 
 
 def _list_resource_patterns(cluster: ClusterObjects, to_create: Sequence[ParcelItem]) -> set[str]:

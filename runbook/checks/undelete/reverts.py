@@ -11,7 +11,7 @@ from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
 from runbook.checks.surveyed import ExaminingCheck, Surveyed
 from runbook.checks.undelete.afterwards import CHECK_AND_RESUME, with_names
-from runbook.checks.undelete.beforehand import LIVE_OBJECTS, NOTHING_TO_UNDELETE, PARTIAL_ADVICE
+from runbook.checks.undelete.beforehand import LIVE_OBJECTS, NOTHING_TO_UNDELETE
 from runbook.etcd_files.objects.decoding import Json
 from runbook.model import check_ids
 from runbook.model.check import UNVERIFIED_RESULT, Answers
@@ -22,12 +22,14 @@ from runbook.model.transport import Hosts
 from runbook.undelete import cluster_objects, managers, note_ids, parcel, rehearsal, source_comparison, updates, work
 from runbook.undelete.cluster_objects import ClusterObjects
 from runbook.undelete.content import content_digest
+from runbook.undelete.deletion_advice import advise_on_refused
 from runbook.undelete.item import CONFLICT, ObjectId, ParcelItem, id_of, list_briefly
 from runbook.undelete.rehearsal import Rehearsal
 from runbook.undelete.scopes import Purpose
 
 _MAX_NAMES = 2000
 """Of each finding, in the journal."""
+_PARTIAL_FIRST = "to revert all other objects, add --partial, or set `partial: true` in the plan"
 _RESOLVE_CONFLICT = (
     "correct these objects by hand; to overwrite one instead, close this run, and then revert the object by its name "
     "and without --through"
@@ -47,7 +49,7 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
 
     rank = Rank.DATA
     needs_download = True
-    advice = "Fix what the API server objects to, or leave the refused objects as they are with `--partial`."
+    advice = "Leave the refused objects as they are with `--partial`, or fix what the API server objects to."
     if_ignored = "the API server refuses those objects, and the run stops before all are reverted"
     why_unchanging = "Each update names the version that it replaces, so the API server refuses it after a change."
     collectors = (LIVE_OBJECTS,)
@@ -103,11 +105,11 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
         saw = f"the API server refuses the earlier version of {list_briefly(refused)}{reasons}"
         if any(name.kind == "Secret" for name in refused):
             saw += "; the reason for a Secret is not shown, but often the Secret is immutable, or has another type"
-        do = "if a field is immutable, delete the object yourself, and revert it by its name and without --through"
+        do = advise_on_refused(refused)
         data = _list_names("refused", list(refused))
         if cluster_objects.is_partial(plan):
             return self.warns("", f"{saw}; these objects are left as they are", do, data)
-        return replace(self.blocks("", saw, f"{do}; {PARTIAL_ADVICE}"), data=data)
+        return replace(self.blocks("", saw, f"{_PARTIAL_FIRST}. To revert these objects too, {do}"), data=data)
 
     def _parse_cluster(self, plan: Plan, answers: Answers) -> ClusterObjects | None:
         for live in LIVE_OBJECTS.of(answers).values():
@@ -192,7 +194,7 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
             _Outcome.REFUSED: (
                 self.warns if cluster_objects.is_partial(plan) else self.blocks,
                 "the API server has refused the earlier version of these objects",
-                "if a field is immutable, delete the object yourself, and revert it by its name",
+                advise_on_refused(outcomes.get(_Outcome.REFUSED, ())),
             ),
             _Outcome.REPEATED: (
                 self.blocks,

@@ -378,7 +378,7 @@ def _late_writes_note(selected: DeletionCandidate) -> ParcelNote:
     if not other_states_path.exists():
         return ParcelNote(note_ids.MEANWHILE, description, "check them afterwards", names)
     remedy = (
-        "if you want another version of one of these objects, delete the object, and undelete it with --snapshot "
+        "if you want another version of one of these objects, read it with `runbook snapshot extract` from "
         f"{shlex.quote(str(other_states_path))}"
     )
     return ParcelNote(note_ids.MEANWHILE, description, remedy, names, [str(other_states_path)])

@@ -22,6 +22,7 @@ from runbook.model.repairs import Revert
 from runbook.model.times import parse_time
 from runbook.operate.undelete.deletion_sources import OWN_HISTORY, DeletionSources
 from runbook.undelete import cluster_objects, note_ids, parcel, revert_packing, selection
+from runbook.undelete.deletion_advice import describe_new_objects
 from runbook.undelete.history import DeletionHistory
 from runbook.undelete.kept_copy import REVERT_SUFFIX, KeptCopy
 from runbook.undelete.parcel import ParcelNote
@@ -181,10 +182,11 @@ class RevertReader:
         if states.is_after_restore:
             message = f"there is nothing to bring back in {targets}: the restore has lost no selected change there"
         error = Refused(message, reference="revert-empty")
-        if reversal.new:
-            note = revert_packing.describe_new_objects(reversal.new, is_after_restore=states.is_after_restore)
+        read = self._sources.reader.object
+        for note in describe_new_objects(reversal.new, states.now, read, is_after_restore=states.is_after_restore):
             error.message += f"; {note.saw}"
-            error.next = (NextStep(note.command, note.do),)
+            if note.command:
+                error.next = (NextStep(note.command, note.do),)
         raise error
 
     def _read_copy(self, copy: KeptCopy | None) -> bytes:

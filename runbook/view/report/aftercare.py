@@ -179,7 +179,7 @@ def _undelete_tasks(history: RunHistory) -> list[dict[str, str]]:
     for finding in history.findings:
         match finding.data.get(TASK):
             case [str(why), str(command)]:
-                tasks[command] = {"why": printable(why), "on": "", "command": printable(command), "when": ""}
+                tasks[command or why] = {"why": printable(why), "on": "", "command": printable(command), "when": ""}
     return list(reversed(tasks.values()))
 
 

@@ -132,7 +132,7 @@ class _PatchStep(RepairStep, base=True):
 
 
 class RetainVolumes(_PatchStep, id="RetainVolumes"):
-    """Set the volumes of the deleted claims to `Retain`. That comes first, because their loss has no undo."""
+    """Set the endangered volumes to `Retain`. That comes first, because their loss has no undo."""
 
     label = "Keep the volumes of deleted claims"
     changes_short = "their policy is Retain"
@@ -158,7 +158,7 @@ class AwaitDeletion(RepairStep, id="AwaitDeletion"):
                     None,
                     (
                         work.describe_pending_deletions(cluster_state),
-                        work.describe_setting_aside(cluster_state, target.node.paths.kubeconfig),
+                        work.advise_on_pending_deletions(cluster_state, target.node.paths.kubeconfig),
                     ),
                 )
             )
@@ -331,13 +331,13 @@ class CreateWorkloads(CreateBase, id="CreateWorkloads"):
 
 
 class LinkOwners(_PatchStep, id="LinkOwners"):
-    """Point this run's objects, and dependents that Kubernetes has yet to delete, to the new UIDs of their owners."""
+    """Point the objects to the new UIDs of their owners, and each new volume to its surviving claim."""
 
     label = "Point the objects to their owners"
-    changes_short = "their ownerReferences"
+    changes_short = "their references"
     state_when_done = "the new objects point to their owners"
     purpose = Purpose.OWNERS
-    patches = work.owner_changes
+    patches = work.link_changes
 
 
 class RemindControllers(_PatchStep, id="RemindControllers"):
