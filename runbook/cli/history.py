@@ -11,27 +11,22 @@ import click
 
 from runbook.base.errors import Refused
 from runbook.base.layout import Screen
+from runbook.changes.log import Restore
 from runbook.cli.error_advice import add_advice
 from runbook.cli.login_options import with_host_options
 from runbook.cli.options import OUTPUT, namespace_option, parse_since
 from runbook.discovery.init import InitRequest, make_plan, parse_login
-from runbook.hosts.connecting import enter_lab
-from runbook.members.recovery.disks import open_host_disks
-from runbook.members.recovery.history import read_newest_log
 from runbook.model.login_options import LoginOptions, as_options, host_options
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import RestorePlan
-from runbook.model.step import RunInputs, Target
 from runbook.operate.forks.earlier_logs import LogSearch
 from runbook.planfile import load as planfile
 from runbook.view import history as view
+from runbook.view.history_changes import format_changes, list_changes
+from runbook.view.history_search import ChangeFilter, ChangeSearch
 
-SSH_WINDOW_SIZE = 1 << 18
-"""Bytes in flight. SSH's buffers take several times as much memory."""
-HINT = """The log has no timestamps, so TIME is the last Lease renewal before the change.
-~ marks an estimate.
-To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.from.
-?until=REVISION includes that revision: take the first unwanted revision, and subtract 1."""
+HINT = """Times are in UTC, and can be some seconds early. ~ marks an estimated revision.
+To restore the whole cluster instead, add ?until=REVISION to spec.snapshot.from, with the change's number minus 1."""
 
 
 @click.command(epilog="Example: runbook history plan.yaml --deleted --since 2h")
@@ -42,7 +37,7 @@ To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.
     "name",
     default="",
     metavar="OBJECT",
-    help="Show only the changes to this object: KIND/[NAMESPACE/]NAME, a whole KIND, or an etcd /KEY or /PREFIX/.",
+    help="Show each write to this object: KIND/[NAMESPACE/]NAME, a whole KIND, or an etcd /KEY or /PREFIX/.",
 )
 @namespace_option("The namespace of --object. Without --object, this selects the namespace and all objects in it.")
 @click.option(
@@ -51,12 +46,12 @@ To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.
     metavar="AGE|TIME",
     help="Show only the changes since this time, such as 2h for the last two hours.",
 )
-@click.option("--deleted", is_flag=True, help="Show only deletions.")
+@click.option("--deleted", is_flag=True, help="Show only the changes that have deleted an object.")
 @click.option(
     "--all",
     "everything",
     is_flag=True,
-    help="Also show Leases, events, and each change of a burst or of a deleted namespace.",
+    help="Show each write on a line of its own, including status updates, Leases and what controllers write.",
 )
 @OUTPUT
 def history(
@@ -70,17 +65,17 @@ def history(
     login_options: LoginOptions,
     output: str,
 ) -> None:
-    """List recent changes from a member's write-ahead log, oldest first. This works even if etcd is down.
+    """List who has changed what, oldest first. This reads a member's write-ahead log, and works even if etcd is down.
 
-    Use it to find the moment just before somebody deleted or damaged an object. The contents of objects are never
-    shown, and nothing is changed on any host. A restore begins a new log, so earlier changes come from the run's old
-    data, or from the shipped log in the plan's store.
+    A change is what one tool has written at about one time, such as a Helm upgrade or a `kubectl apply`. Its number is
+    its first revision. Status updates and the work of Kubernetes' controllers are left out.
 
-    A burst of changes, such as a GitOps sync, gets one line, and the `runbook revert` command that undoes it.
+    The contents of objects are never shown, and nothing is changed on any host. Changes from before the member's log
+    come from a run's old data, or from the shipped log in the plan's store.
     """
     if bool(plan) == bool(hosts):
         raise click.UsageError("give either a restore plan or --host")
-    selection = view.ChangeFilter(
+    selection = ChangeFilter(
         _parse_object_option(name, namespace), since, deleted, everything, "" if name else namespace
     )
     if plan:
@@ -113,42 +108,33 @@ def _list_revert_options(plan: Path | None, hosts: Sequence[str], login: LoginOp
     return words
 
 
-def _print_changes(plan: RestorePlan, selection: view.ChangeFilter, revert_options: Sequence[str], output: str) -> None:
-    enter_lab(plan)
+def _print_changes(plan: RestorePlan, selection: ChangeFilter, revert_options: Sequence[str], output: str) -> None:
     with contextlib.ExitStack() as stack:
-        try:
-            members = [Target(plan, RunInputs(), node) for node in plan.members]
-            disks = stack.enter_context(open_host_disks(members, SSH_WINDOW_SIZE))
-            disk = read_newest_log(disks)
-        except OSError as error:
-            raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error
         log_search = LogSearch(plan, selection.since, stack)
-        logs = log_search.open_logs(disk, disks)
-        problems = log_search.problems
-        if disk.log and disk.log.why:
-            problems.append(f"The log of {disk.name} ends early: {disk.log.why}.")
-
-        search = view.ChangeSearch(selection)
-        folded = output != "json" and not (selection.everything or selection.name)
-        rows = _require_possible_name(search.select(logs, folded=folded), search, selection)
+        logs = log_search.open_logs()
+        search = ChangeSearch(selection)
         if output == "json":
-            lines = view.format_json(disk.name, rows, search, logs, problems)
+            rows = _require_possible_name(view.list_writes(logs, search), search, selection)
+            lines = view.format_json(log_search.member, rows, search, logs, log_search.problems)
+        elif selection.everything or selection.name:
+            rows = _require_possible_name(view.list_writes(logs, search), search, selection)
+            lines = view.format_writes(rows, search)
         else:
-            lines = view.format_table(rows, search, revert_options, folded=folded)
+            lines = format_changes(list_changes(logs, search), search)
         for line in lines:
             click.echo(line)
-        remarks = " ".join([*view.describe_reach(logs, selection.since), *problems, HINT])
+        remarks = " ".join([*view.describe_reach(logs, selection.since), *log_search.problems, HINT])
         click.echo("\n".join([*Screen.current().wrap(remarks), *view.describe_earlier_sources(logs)]), err=True)
 
 
 def _require_possible_name(
-    rows: Iterator[view.Row], search: view.ChangeSearch, selection: view.ChangeFilter
+    rows: Iterator[view.Row], search: ChangeSearch, selection: ChangeFilter
 ) -> Iterator[view.Row]:
     """Return the rows. Raises UsageError if no change matches, and no object can have the wanted name."""
     first_rows = []
     for row in rows:
         first_rows.append(row)
-        if not isinstance(row, view.Restore):
+        if not isinstance(row, Restore):
             return itertools.chain(first_rows, rows)
     if selection.name and selection.name.fault and not search.left_out:
         raise click.UsageError(" ".join([f"--object {selection.name} {selection.name.fault}.", *search.hints()]))

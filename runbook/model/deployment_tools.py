@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 
 HELM = "helm"
+KUBERNETES_MANAGERS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet")
 
 _MANAGERS = {
     "kubectl": r"kubectl(-.+)?",

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from runbook.etcd_files.objects.decoding import Json
+from runbook.model.deployment_tools import KUBERNETES_MANAGERS
 from runbook.undelete import work
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.item import ParcelItem
@@ -19,7 +20,6 @@ from runbook.undelete.parcel import compact_json
 RUNBOOK_MANAGER = "runbook"
 _RUN_MANAGERS = ((RUNBOOK_MANAGER, "Update"), ("kubectl", "Update"))
 """`kubectl apply set-last-applied` takes no name."""
-_KUBERNETES_MANAGERS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet")
 _RARE_BELOW = 10
 """Below so many objects of one shape, the start of kubectl costs more than reading them."""
 
@@ -42,7 +42,7 @@ def is_edited_by_others(live: LiveObject) -> bool:
     """
     for entry in live.get("metadata.managedFields") or ():
         is_own = (entry.get("manager"), entry.get("operation")) in _RUN_MANAGERS and not entry.get("subresource")
-        is_automatic = entry.get("manager") in _KUBERNETES_MANAGERS or set(entry.get("fieldsV1", ())) == {"f:status"}
+        is_automatic = entry.get("manager") in KUBERNETES_MANAGERS or set(entry.get("fieldsV1", ())) == {"f:status"}
         if entry.get("time") and not (is_own or is_automatic or entry.get("subresource") == "status"):
             return True
     return False

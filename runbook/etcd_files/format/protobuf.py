@@ -7,7 +7,7 @@ import json
 import re
 from collections.abc import Iterator
 from datetime import datetime
-from typing import Any, NamedTuple
+from typing import Any
 
 _UID = re.compile(r"[!-~]{1,128}")
 _RENEWED = re.compile(rb'"renewTime"\s*:\s*"([0-9T:.Z+-]{1,40})"')
@@ -134,42 +134,6 @@ def parse_uid_and_creation(value: bytes) -> tuple[str, int]:
         except ValueError, KeyError, TypeError, AttributeError, RecursionError:
             return "", 0
     return (uid if isinstance(uid, str) and _UID.fullmatch(uid) else ""), (created if 0 < created < 2**40 else 0)
-
-
-class FieldManager(NamedTuple):
-    """An entry of ``managedFields``. ``time`` is that of its last change, in seconds since 1970; 0 if unknown."""
-
-    name: bytes
-    time: int
-    is_for_status: bool
-
-
-def parse_field_managers(value: bytes) -> list[FieldManager]:
-    """Return an object's field managers; none for an encrypted object.
-
-    Fields: k8s.io/apimachinery ``ObjectMeta.managedFields`` is 17, ``ManagedFieldsEntry.manager`` 1, ``time`` 4,
-    ``subresource`` 8.
-    """
-    if value.startswith(b"k8s\0"):
-        return [
-            FieldManager(
-                _nested_message(entry, 1),
-                next(_find_values(_nested_message(entry, 4), 1, int), 0),
-                _nested_message(entry, 8) == b"status",
-            )
-            for entry in _find_values(_nested_message(value[4:], 2, 1), 17, bytes)
-        ]
-    try:
-        return [
-            FieldManager(
-                entry["manager"].encode(errors="replace"),
-                int(datetime.fromisoformat(entry["time"]).timestamp()) if entry.get("time") else 0,
-                entry.get("subresource") == "status",
-            )
-            for entry in json.loads(value)["metadata"]["managedFields"]
-        ]
-    except ValueError, KeyError, TypeError, AttributeError, OverflowError, RecursionError:
-        return []
 
 
 def parse_renew_time(head: bytes) -> float:

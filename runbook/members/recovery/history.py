@@ -1,4 +1,4 @@
-"""List the changes in a log without its database, in constant memory. Values are never kept.
+"""List the writes in a log without its database, in constant memory. Values are never kept.
 
 A log has requests, but neither their outcome nor their revisions. Both are inferred. Kubernetes writes a key only if
 it still has the revision that the writer has read. So a second request with the same revision fails, and a request with
@@ -11,13 +11,13 @@ from __future__ import annotations
 import contextlib
 import itertools
 import sqlite3
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cached_property
 from typing import NamedTuple
 
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.object_names import ROUTINE_KEYS
-from runbook.etcd_files.format.protobuf import is_terminating, parse_field_managers
+from runbook.etcd_files.format.protobuf import is_terminating
 from runbook.etcd_files.wal import requests as pb
 from runbook.etcd_files.wal.entries import Entries
 from runbook.members.recovery.disks import Disk
@@ -26,9 +26,9 @@ from runbook.members.recovery.moment import lease_time
 DELETION_VERBS = ("delete", "delete-range", "terminate")
 _TABLES = """
 PRAGMA cache_size = -1000;
-CREATE TABLE keys (key PRIMARY KEY, alive, seen, write, guesses, lease) WITHOUT ROWID;
+CREATE TABLE keys (key PRIMARY KEY, alive, seen, write, guesses, lease, entry) WITHOUT ROWID;
 CREATE INDEX leased ON keys (lease) WHERE lease IS NOT NULL;
-CREATE TABLE events (write, guesses, guessed, time, verb, key, range_end, size, manager, is_status);
+CREATE TABLE events (write, guesses, guessed, time, verb, key, range_end, size, entry, previous_entry);
 CREATE TABLE hints (write INTEGER PRIMARY KEY, guesses, shift);
 CREATE TABLE anchors (write INTEGER PRIMARY KEY, guesses, shift);
 """
@@ -36,13 +36,11 @@ CREATE TABLE anchors (write INTEGER PRIMARY KEY, guesses, shift);
 _HIGHEST = 2**62
 _GUESSED = -1
 """In place of a key's last write, if that may have failed."""
-_MAX_MANAGER_AGE = 60
-"""Seconds. A field manager with an older time has not made the write. Removing a field does not renew any time."""
+_MALFORMED = (IndexError, ValueError, TypeError, AttributeError, RecursionError)
 
 
-@dataclass(frozen=True)
-class LogEvent:
-    """One change. ``time`` is that of the last Lease renewal before it, in seconds since 1970; ``size`` is in bytes.
+class LogEvent(NamedTuple):
+    """One write. ``time`` is that of the last Lease renewal before it, in seconds since 1970; ``size`` is in bytes.
 
     ``time`` and ``revision`` are 0 if unknown. ``end`` is the end of a deleted range.
     """
@@ -54,10 +52,10 @@ class LogEvent:
     key: bytes
     end: bytes
     size: int
-    manager: bytes = b""
-    """The field manager that made the change; empty if the object does not show it, or if it was not asked for."""
-    is_status: bool = False
-    """That manager has written only the object's status."""
+    entry: int = 0
+    """The index of the log's entry that has this write."""
+    previous_entry: int = 0
+    """The index of the entry that has the value which this write replaces; 0 if the log lacks that value."""
 
 
 def read_newest_log(disks: Sequence[Disk]) -> Disk:
@@ -69,38 +67,67 @@ def read_newest_log(disks: Sequence[Disk]) -> Disk:
     raise Refused("; ".join(f"{disk.name}: {disk.read_error}" for disk in disks), reference="member-data-unreadable")
 
 
-def read_events(disk: Disk, *, uncertain: bool = False, with_managers: bool = False) -> Iterator[LogEvent]:
-    """Yield the committed changes in a log that was read, oldest first.
+class LoggedWrites:
+    """The writes in a log up to the entry ``last``. They can be listed repeatedly, and their values are read on demand.
 
-    ``uncertain``: also those at its end, which may have been acknowledged although their commit is not on record.
-    ``with_managers``: also find each change's field manager, for which each object must be parsed.
+    ``known_revisions`` has the revision after some of the entries, by their index.
     """
-    last = max(disk.applied, disk.log.known_commit if disk.log else 0, disk.entries.last if uncertain else 0)
-    known_revisions = {disk.applied: disk.revision} if disk.is_position_consistent else {}
-    return _read_events(disk.entries.between(0, last), known_revisions, with_managers=with_managers)
 
+    def __init__(self, entries: Entries, last: int, known_revisions: Mapping[int, int]) -> None:
+        self._entries = entries
+        self._last = last
+        self._known_revisions = known_revisions
+        self._stack = contextlib.ExitStack()
 
-def read_events_after(revision: int, entries: Entries) -> Iterator[LogEvent]:
-    """Yield the changes and their field managers in a shipped log, which continues a snapshot with this revision."""
-    start = entries.first - 1
-    from_start = itertools.chain([(start, b"")], entries.between(0, entries.last))
-    return _read_events(from_start, {start: revision}, with_managers=True)
+    @classmethod
+    def of_disk(cls, disk: Disk, *, uncertain: bool = False) -> LoggedWrites:
+        """Return the committed writes in a log that was read.
 
+        ``uncertain``: also those at its end, which may have been acknowledged although their commit is not on record.
+        """
+        last = max(disk.applied, disk.log.known_commit if disk.log else 0, disk.entries.last if uncertain else 0)
+        return cls(disk.entries, last, {disk.applied: disk.revision} if disk.is_position_consistent else {})
 
-def _read_events(
-    entries: Iterable[tuple[int, bytes]], known_revisions: Mapping[int, int], *, with_managers: bool
-) -> Iterator[LogEvent]:
-    """Yield the changes in these entries. ``known_revisions`` has the revision after some of them, by their index."""
-    with contextlib.closing(sqlite3.connect("")) as db:  # an unnamed temporary file
+    @classmethod
+    def after_snapshot(cls, revision: int, entries: Entries) -> LoggedWrites:
+        """Return the writes in a shipped log, which continues a snapshot with this revision."""
+        return cls(entries, entries.last, {entries.first - 1: revision})
+
+    def __iter__(self) -> Iterator[LogEvent]:
+        return _number_events(self._db)
+
+    def read_value(self, entry: int, key: bytes) -> bytes:
+        """Return the value that an entry puts at a key; b"" if it has none."""
+        with contextlib.suppress(*_MALFORMED):
+            for operation, request in pb.possible_writes(*pb.parse_request(self._entries.at(entry))):
+                if operation == pb.PUT and request.get(pb.KEY) == key:
+                    return bytes(request.get(pb.VALUE, b""))
+        return b""
+
+    def close(self) -> None:
+        """Remove the temporary file."""
+        self._stack.close()
+
+    @cached_property
+    def _db(self) -> sqlite3.Connection:
+        db = self._stack.enter_context(contextlib.closing(sqlite3.connect("")))  # an unnamed temporary file
         db.executescript(_TABLES)
-        tracker = _Tracker(db, with_managers=with_managers)
-        for index, data in entries:
-            with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
+        tracker = _Tracker(db)
+        before_first = (self._entries.first - 1, b"")
+        for index, data in itertools.chain([before_first], self._entries.between(0, self._last)):
+            tracker.entry = index
+            with contextlib.suppress(*_MALFORMED):
                 tracker.take(*pb.parse_request(data))
-            if index in known_revisions:
-                tracker.hint(tracker.writes, tracker.guesses, known_revisions[index])
+            if index in self._known_revisions:
+                tracker.hint(tracker.writes, tracker.guesses, self._known_revisions[index])
         _confirm_hints(db)
-        yield from _number_events(db)
+        return db
+
+
+def read_events(disk: Disk, *, uncertain: bool = False) -> Iterator[LogEvent]:
+    """Yield the writes of :meth:`LoggedWrites.of_disk` once, oldest first."""
+    with contextlib.closing(LoggedWrites.of_disk(disk, uncertain=uncertain)) as writes:
+        yield from writes
 
 
 @dataclass(frozen=True)
@@ -129,13 +156,13 @@ def read_events_of_excerpt(entries: Sequence[ExcerptEntry], revisions: Mapping[i
             tracker.left_out(entry.lasting - lasting)
             tracker.writes = tracker.guesses = entry.writes
             tracker.time, lasting = entry.time, entry.lasting
-            with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
+            with contextlib.suppress(*_MALFORMED):
                 tracker.take(*pb.parse_request(entry.data))
         for write, revision in revisions.items():
             tracker.hint(write, write, revision)
         _confirm_hints(db)
         for event in _number_events(db):
-            yield from [event] if event.key or event.end else itertools.repeat(replace(event, size=0), event.size)
+            yield from [event] if event.key or event.end else itertools.repeat(event._replace(size=0), event.size)
 
 
 def _confirm_hints(db: sqlite3.Connection) -> None:
@@ -184,27 +211,6 @@ def _name_put(value: bytes, existed: int | None) -> str:
     return "update" if existed else "create"
 
 
-class _Writer(NamedTuple):
-    manager: bytes = b""
-    is_status: bool = False
-
-
-_UNKNOWN_WRITER = _Writer()
-
-
-def _find_writer(value: bytes, written_at: int) -> _Writer:
-    """Return the field manager that has written this value, if exactly one has the newest time."""
-    managers = parse_field_managers(value)
-    newest_time = max((manager.time for manager in managers), default=0)
-    if not newest_time or newest_time < written_at - _MAX_MANAGER_AGE:
-        return _UNKNOWN_WRITER
-    newest = [manager for manager in managers if manager.time == newest_time]
-    names = {manager.name for manager in newest if not manager.is_for_status}
-    if not names:
-        return _Writer(newest[0].name, is_status=True)
-    return _Writer(names.pop()) if len(names) == 1 else _UNKNOWN_WRITER
-
-
 def _upper_bound(start: bytes, end: bytes) -> bytes:
     """Return the exclusive upper bound of a range of keys.
 
@@ -215,13 +221,28 @@ def _upper_bound(start: bytes, end: bytes) -> bytes:
     return b"\xff" * 8 if end == b"\0" else end
 
 
+class _KeyState(NamedTuple):
+    """What the requests so far show about one key."""
+
+    alive: int | None = None
+    seen: int = 0
+    """The highest number that the key was compared with."""
+    write: int = 0
+    """The key's last guarded write. ``guesses`` counts the guesses up to it."""
+    guesses: int = 0
+    entry: int = 0
+    """The entry that has the key's value."""
+
+
+_UNKNOWN_KEY = _KeyState()
+
+
 class _Tracker:
     """What the requests so far show about each key."""
 
-    def __init__(self, db: sqlite3.Connection, *, with_managers: bool = False) -> None:
+    def __init__(self, db: sqlite3.Connection) -> None:
         self.db = db
-        self.with_managers = with_managers
-        self.writes = self.guesses = self.time = 0
+        self.entry = self.writes = self.guesses = self.time = 0
         self.guessed = False
         self.granted: set[int] = set()
         self.alarms: set[tuple[int, int]] = set()
@@ -252,10 +273,9 @@ class _Tracker:
             ]
             self.writes += any(wrote)
 
-    def _look_up_key(self, key: bytes) -> tuple[int | None, int, int, int]:
-        """Whether the key exists; the highest number that it was compared with; its last guarded write and guesses."""
-        row = self.db.execute("SELECT alive, seen, write, guesses FROM keys WHERE key = ?", (key,)).fetchone()
-        return row or (None, 0, 0, 0)
+    def _look_up_key(self, key: bytes) -> _KeyState:
+        row = self.db.execute("SELECT alive, seen, write, guesses, entry FROM keys WHERE key = ?", (key,)).fetchone()
+        return _KeyState(*row) if row else _UNKNOWN_KEY
 
     def _holds(self, compare: pb.Message) -> bool:
         key, target = compare.get(pb.COMPARED_KEY, b""), compare.get(pb.TARGET, 0)
@@ -263,7 +283,7 @@ class _Tracker:
         if target <= pb.BY_CHANGE and is_equality_of_one_key:
             number = min(compare.get(pb.OPERANDS + target, 0), _HIGHEST)
             self.compared[key] = (target, number)
-            alive, seen, write, guesses = self._look_up_key(key)
+            alive, seen, write, guesses, _ = self._look_up_key(key)
             if 0 < number <= seen and target != pb.BY_CREATION:
                 return False
             if alive is not None and not number and (write != _GUESSED or not seen):
@@ -279,53 +299,46 @@ class _Tracker:
     def _put(self, request: pb.Message) -> bool:
         key, value = request.get(pb.KEY, b""), request.get(pb.VALUE, b"")
         self.time = lease_time(key, value) or self.time
-        existed = self.compared[key][1] if key in self.compared else self._look_up_key(key)[0]
-        verb = _name_put(value, existed)
-        shows_writer = self.with_managers and verb != "terminate" and not key.startswith(ROUTINE_KEYS)
-        writer = _find_writer(value, self.time) if shows_writer else _UNKNOWN_WRITER
-        self._add_event(verb, key, size=len(value), writer=writer)
-        self._remember(key, True, request.get(pb.LEASE, 0))
+        known = self._look_up_key(key)
+        existed = self.compared[key][1] if key in self.compared else known.alive
+        self._add_event(_name_put(value, existed), key, size=len(value), previous_entry=known.entry)
+        self._remember(key, known, True, request.get(pb.LEASE, 0))
         return True
 
     def _delete(self, request: pb.Message) -> bool:
         start, end = request.get(pb.KEY, b""), request.get(pb.END, b"")
         bounds = (start, _upper_bound(start, end))
         keys = self.db.execute("SELECT key FROM keys WHERE alive AND key >= ? AND key < ?", bounds).fetchall()
-        if not keys and not end and self._look_up_key(start)[0] is not None and not self.compared.get(start, (0, 0))[1]:
+        is_known_to_be_gone = not keys and not end and self._look_up_key(start).alive is not None
+        if is_known_to_be_gone and not self.compared.get(start, (0, 0))[1]:
             return False
         self.guesses += not keys and start not in self.compared
         if end:
             self._add_event("delete-range", start, end)
         for (key,) in keys if end else [(start,)]:
-            self._add_event("delete", key)
-            self._remember(key, False)
+            self._remove("delete", key)
         return True
 
     def _revoke(self, lease: int) -> bool:
         keys = self.db.execute("SELECT key FROM keys WHERE lease = ? ORDER BY key", (str(lease),)).fetchall()
         for (key,) in keys:
-            self._add_event("expire", key)
-            self._remember(key, False)
+            self._remove("expire", key)
         guessed = not keys and lease not in self.granted
         self.guesses += guessed
         return bool(keys) or guessed
 
-    def _add_event(
-        self, verb: str, key: bytes, end: bytes = b"", size: int = 0, writer: _Writer = _UNKNOWN_WRITER
-    ) -> None:
-        row = (self.writes + 1, self.guesses, self.guessed, self.time, verb, key, end, size, *writer)
+    def _remove(self, verb: str, key: bytes) -> None:
+        known = self._look_up_key(key)
+        self._add_event(verb, key, previous_entry=known.entry)
+        self._remember(key, known, False)
+
+    def _add_event(self, verb: str, key: bytes, end: bytes = b"", size: int = 0, previous_entry: int = 0) -> None:
+        row = (self.writes + 1, self.guesses, self.guessed, self.time, verb, key, end, size, self.entry, previous_entry)
         self.db.execute("INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row)
 
-    def _remember(self, key: bytes, alive: bool, lease: int = 0) -> None:
+    def _remember(self, key: bytes, known: _KeyState, alive: bool, lease: int = 0) -> None:
         number_if_compared = self.writes + 1 if key in self.compared else 0
         write = _GUESSED if self.guessed else number_if_compared
-        seen = max(self._look_up_key(key)[1], self.compared.get(key, (0, 0))[1])
-        row = (
-            key,
-            alive,
-            seen,
-            write,
-            self.guesses,
-            str(lease) if lease else None,
-        )
-        self.db.execute("REPLACE INTO keys VALUES (?, ?, ?, ?, ?, ?)", row)
+        seen = max(known.seen, self.compared.get(key, (0, 0))[1])
+        row = (key, alive, seen, write, self.guesses, str(lease) if lease else None, self.entry if alive else 0)
+        self.db.execute("REPLACE INTO keys VALUES (?, ?, ?, ?, ?, ?, ?)", row)

@@ -1,23 +1,25 @@
-"""Find the logs from before a cluster's restores, for `runbook history`.
+"""Find the logs from before the members' present one, for `runbook history` and `runbook revert --change`.
 
 A restore begins a new write-ahead log. The log that it has replaced is in the run's old data until `finish`, and in the
-store if it was shipped.
+store if it was shipped. The store also has what etcd has purged from the beginning of its log.
 """
 
 from __future__ import annotations
 
 import contextlib
 import itertools
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from urllib.parse import quote
 
 from runbook.base.errors import Refused
+from runbook.changes.log import ChangeLog, Restore
 from runbook.etcd_files.wal.entries import Entries
+from runbook.hosts.connecting import enter_lab
 from runbook.members.followed.restoring import BaseSnapshot, StoredLog
 from runbook.members.recovery.disks import Disk, HostDisk, open_host_disks
-from runbook.members.recovery.history import LogEvent, read_events, read_events_after, read_newest_log
+from runbook.members.recovery.history import LoggedWrites, read_newest_log
 from runbook.members.recovery.kept_history import find_old_data
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.fork import CLOCK_TOLERANCE, Forks
@@ -32,10 +34,13 @@ from runbook.sources import selection
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.sealing import Unsealable
-from runbook.view.history import ChangeLog, Restore
 
+SSH_WINDOW_SIZE = 1 << 18
+"""Bytes in flight. SSH's buffers take several times as much memory."""
 MAX_LOGS = 10
 """Each log costs a download, so no more than these are read."""
+_FIRST_REVISION = 2
+"""That of the first write to a new etcd."""
 _LEASE_RENEWAL_SECONDS = 10
 """A log is dated by its first renewal of a Lease, which follows its first change within this time."""
 _LONGEST_OUTAGE = 3600
@@ -51,13 +56,39 @@ class LogSearch:
     plan: RestorePlan
     since: float
     stack: contextlib.ExitStack
+    revision: int = 0
+    """If this is set, the logs reach back to this revision, and not to ``since``."""
     problems: list[str] = field(default_factory=list)
+    member: str = ""
+    """The member whose log was read."""
 
-    def open_logs(self, disk: Disk, disks: Sequence[HostDisk]) -> list[ChangeLog]:
-        """Return the log of a member's ``disk``, after the earlier logs that are needed to reach back to ``since``."""
-        current = _date(ChangeLog(f"the log of {disk.name}", read_events(disk, with_managers=True)))
-        if not _begins_with_restore(disk) or self._reaches_back(current):
+    def open_logs(self) -> list[ChangeLog]:
+        """Return the newest log of a member, after the earlier logs that are needed. Raises Refused."""
+        enter_lab(self.plan)
+        try:
+            disks = self.stack.enter_context(open_host_disks(self._members, SSH_WINDOW_SIZE))
+            disk = read_newest_log(disks)
+        except OSError as error:
+            raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error
+        self.member = disk.name
+        if disk.log and disk.log.why:
+            self.problems.append(f"The log of {disk.name} ends early: {disk.log.why}.")
+        current = self._open_disk(f"the log of {disk.name}", disk)
+        if self._reaches_back(current):
             return [current]
+        if disk.log and disk.log.restored:
+            return self._add_logs_before_restores(current, disks)
+        return self._add_purged_log(current) if self._has_limit else [current]
+
+    def _add_purged_log(self, current: ChangeLog) -> list[ChangeLog]:
+        if current.first_revision <= _FIRST_REVISION:
+            return [current]
+        bases, forks = self._list_stored_logs(find_known_forks(self.plan))
+        began = max((swap.at for swap in match_old_data(forks, {})), default=0)
+        own_bases = [base for base in bases if began <= base.sidecar.taken_at.timestamp()]
+        return self._add_shipped_logs([current], began, own_bases, MAX_LOGS)[::-1]
+
+    def _add_logs_before_restores(self, current: ChangeLog, disks: Sequence[HostDisk]) -> list[ChangeLog]:
         forks = find_known_forks(self.plan)
         bases, forks = self._list_stored_logs(forks)
         swaps = _list_swaps(forks, find_old_data(self._members, disks), current)
@@ -69,12 +100,13 @@ class LogSearch:
                 self.problems.append(
                     f"No log has the changes from the restore at {rfc3339(swap.at)} to {rfc3339(oldest.begins_at)}."
                 )
-            newest_first[-1] = _begin_with(oldest, swap)
-            if swap.at <= self.since or len(newest_first) >= MAX_LOGS:
+            newest_first[-1] = replace(oldest, restore=Restore(swap.at, swap.fork))
+            if self._reaches_back(newest_first[-1]) or len(newest_first) >= MAX_LOGS:
                 break
             began = earlier.at if earlier else 0
             own_bases = [base for base in bases if began <= base.sidecar.taken_at.timestamp() < swap.at]
-            found = self._open_replaced_logs(swap, began, own_bases, MAX_LOGS - len(newest_first))
+            old_data = self._open_old_data(swap.old_data) if swap.old_data else []  # it has the very last writes
+            found = self._add_shipped_logs(old_data, began, own_bases, MAX_LOGS - len(newest_first))
             newest_first += found
             if not found or not (began and found[-1].begins_at <= began + CLOCK_TOLERANCE):
                 break  # an earlier log would hide that changes are missing in between
@@ -84,20 +116,24 @@ class LogSearch:
     def _members(self) -> list[Target]:
         return [Target(self.plan, RunInputs(), node) for node in self.plan.members]
 
-    def _reaches_back(self, log: ChangeLog) -> bool:
-        return 0 < log.begins_at <= self.since
+    @property
+    def _has_limit(self) -> bool:
+        return bool(self.since or self.revision)
 
-    def _open_replaced_logs(
-        self, swap: ReplacedData, began: int, bases: Sequence[BaseSnapshot], limit: int
+    def _reaches_back(self, log: ChangeLog) -> bool:
+        return 0 < log.first_revision <= self.revision or 0 < log.begins_at <= self.since
+
+    def _add_shipped_logs(
+        self, later: Sequence[ChangeLog], began: int, bases: Sequence[BaseSnapshot], limit: int
     ) -> list[ChangeLog]:
-        """Return the logs of the data that a swap has replaced, newest first. The old data has the very last writes."""
-        logs = self._open_old_data(swap.old_data) if swap.old_data else []
+        """Return the logs of the data that has served since the time ``began``, newest first."""
+        logs = list(later)
         for base in bases:
             was_lost = bool(logs) and _has_started_anew(logs[-1], base)
             is_whole = bool(logs) and logs[-1].begins_at <= began + CLOCK_TOLERANCE and not was_lost
             if is_whole or (logs and self._reaches_back(logs[-1])):
                 break
-            if len(logs) >= (limit if self.since else 1):
+            if len(logs) >= (limit if self._has_limit else 1):
                 break
             if logs and base.sidecar.taken_at.timestamp() >= logs[-1].begins_at:
                 continue
@@ -108,8 +144,15 @@ class LogSearch:
                     f"etcd started again without its data at {rfc3339(logs[-1].begins_at)}. No log has the changes "
                     "that had not been shipped by then."
                 )
-            logs.append(_end_before(shipped, logs[-1]) if logs and not was_lost else shipped)
+            logs.append(replace(shipped, ends_before=logs[-1].first_revision) if logs and not was_lost else shipped)
         return logs
+
+    def _open_disk(self, name: str, disk: Disk, source: str = "") -> ChangeLog:
+        """Return a log with the revision of its first write, and with the time of its first Lease renewal."""
+        writes = self.stack.enter_context(contextlib.closing(LoggedWrites.of_disk(disk)))
+        first_revision = next((event.revision for event in writes), 0)
+        first_time = next((event.time for event in itertools.islice(writes, _MAX_UNDATED_EVENTS) if event.time), 0)
+        return ChangeLog(name, writes, first_time, first_revision, source)
 
     def _open_old_data(self, directory: str) -> list[ChangeLog]:
         try:
@@ -119,7 +162,7 @@ class LogSearch:
             self.problems.append(f"The old data in {directory} could not be read: {why}.")
             return []
         source = f"member://{disk.name}?dir={quote(directory)}"
-        return [_date(ChangeLog(f"the old data on {disk.name}", read_events(disk, with_managers=True), source=source))]
+        return [self._open_disk(f"the old data on {disk.name}", disk, source)]
 
     def _list_stored_logs(self, known: Forks) -> tuple[list[BaseSnapshot], Forks]:
         """Return the bases with a shipped log, the newest first, and the forks including those of the store."""
@@ -144,10 +187,10 @@ class LogSearch:
         if fault:
             self.problems.append(f"The shipped log of {sidecar.name} ends early: {fault}.")
         taken = int(sidecar.taken_at.timestamp())
-        events = _date_first_events(read_events_after(sidecar.revision, entries), taken)
+        writes = self.stack.enter_context(contextlib.closing(LoggedWrites.after_snapshot(sidecar.revision, entries)))
         url = f"{base.store.url}?latest&name={sidecar.name}"
         return ChangeLog(
-            f"the shipped log of {sidecar.name}", events, taken, sidecar.revision + 1, url, is_shipped=True
+            f"the shipped log of {sidecar.name}", writes, taken, sidecar.revision + 1, url, is_shipped=True
         )
 
 
@@ -155,10 +198,6 @@ def _has_started_anew(log: ChangeLog, base: BaseSnapshot) -> bool:
     """Return True if a log begins after a snapshot, but not above its revision: etcd has lost its data in between."""
     is_later = log.begins_at > base.sidecar.taken_at.timestamp() + _LEASE_RENEWAL_SECONDS
     return is_later and 0 < log.first_revision < base.sidecar.revision
-
-
-def _begins_with_restore(disk: Disk) -> bool:
-    return bool(disk.log and disk.log.restored)
 
 
 def _list_swaps(forks: Forks, old_data: dict[str, int], current: ChangeLog) -> list[ReplacedData]:
@@ -177,33 +216,3 @@ def _has_begun(swap: ReplacedData, log: ChangeLog) -> bool:
     if swap.fork and log.first_revision:
         return abs(log.first_revision - swap.fork.first_revision) < BUMP_UNIT
     return log.begins_at <= swap.at + _LONGEST_OUTAGE
-
-
-def _date(log: ChangeLog) -> ChangeLog:
-    """Return the log with the revision of its first change, and with the time of its first Lease renewal."""
-    first_events = []
-    for event in itertools.islice(log.events, _MAX_UNDATED_EVENTS):
-        first_events.append(event)
-        if event.time:
-            break
-    if not first_events:
-        return log
-    events = itertools.chain(first_events, log.events)
-    return replace(log, events=events, begins_at=first_events[-1].time, first_revision=first_events[0].revision)
-
-
-def _date_first_events(events: Iterator[LogEvent], begins_at: int) -> Iterator[LogEvent]:
-    """Give the changes before the first Lease renewal the time at which the log begins."""
-    return (event if event.time else replace(event, time=begins_at) for event in events)
-
-
-def _begin_with(log: ChangeLog, swap: ReplacedData) -> ChangeLog:
-    events = _date_first_events(log.events, swap.at)
-    return replace(log, events=events, begins_at=swap.at, restore=Restore(swap.at, swap.fork))
-
-
-def _end_before(log: ChangeLog, later: ChangeLog) -> ChangeLog:
-    """Leave out the changes that the next log of the same data has too."""
-    if not later.first_revision:
-        return log
-    return replace(log, events=itertools.takewhile(lambda event: event.revision < later.first_revision, log.events))

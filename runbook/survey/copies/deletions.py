@@ -11,11 +11,11 @@ from datetime import datetime
 from typing import NamedTuple
 
 from runbook.base.text import listed
+from runbook.changes.change import PAUSE_SECONDS
 from runbook.cluster.identity import KUBEADM_CONFIG
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import log_search
-from runbook.members.recovery.bursts import BURST_SECONDS
 from runbook.members.recovery.disks import Disk, HostDisk
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent, read_events
 from runbook.members.recovery.moment import NAMESPACES, rfc3339
@@ -23,7 +23,7 @@ from runbook.members.remote_reader import Unreadable
 from runbook.survey.facts.etcd import ClusterFacts, NamespaceDeletion
 from runbook.survey.facts.gaps import NotChecked
 
-QUIET_BURST_SECONDS = 60
+QUIET_PAUSE_SECONDS = 60
 """Seconds between two deletions of one accident if nothing else was written: going back then loses nothing more."""
 _NAMESPACE = re.compile(NAMESPACES + rb"([a-z0-9-]{1,63})")
 _KUBEADM_CONFIG_KEY = b"/registry" + KUBEADM_CONFIG.encode()
@@ -67,7 +67,7 @@ def find_deletions(changes: Iterable[LogEvent], since: float) -> tuple[int, tupl
                 starts[event.key] = _DeletionStart(event, writes, namespace_match[1].decode(), "")
         key = _KUBEADM_CONFIG_KEY if event.key <= _KUBEADM_CONFIG_KEY < event.end else event.key
         if is_delete and _KUBE_SYSTEM_CONFIGMAP.fullmatch(key):
-            if not burst_start or _is_wide_range(event) or event.time - burst_end_time > BURST_SECONDS:
+            if not burst_start or _is_wide_range(event) or event.time - burst_end_time > PAUSE_SECONDS:
                 burst_start = _DeletionStart(event, writes, "kube-system", key.decode())
             burst_end_time = event.time
             if key == _KUBEADM_CONFIG_KEY:
@@ -122,7 +122,7 @@ def _are_one_accident(earlier: NamespaceDeletion, later: NamespaceDeletion) -> b
     if not (earlier.time and later.time):
         return is_quiet
     seconds = (datetime.fromisoformat(later.time) - datetime.fromisoformat(earlier.time)).total_seconds()
-    return seconds <= (QUIET_BURST_SECONDS if is_quiet else BURST_SECONDS)
+    return seconds <= (QUIET_PAUSE_SECONDS if is_quiet else PAUSE_SECONDS)
 
 
 def with_deletions(cluster: ClusterFacts, disk: Disk, since: float) -> ClusterFacts:

@@ -11,28 +11,39 @@ from types import SimpleNamespace
 import pytest
 from click.testing import CliRunner, Result
 
+from runbook.base.layout import Screen
 from runbook.cli.main import cli
-from runbook.members.recovery.history import LogEvent
+from runbook.members.recovery.moment import rfc3339
 from tests.support.golden import golden
+from tests.support.made_log import CONTROLLERS, OWNED, MadeLog, of_release
 from tests.support.zones import BERLIN, time_zone
 
 PLAN = Path(__file__).parents[3] / "plans/ha.yaml"
-THEN = 1775743200  # 2026-04-09T14:00:00Z
 WEB, API, SETTINGS, RECENT = "deployments/shop/web", "deployments/shop/api", "configmaps/shop/a", "pods/blog/web"
 
 
-@pytest.fixture(autouse=True)
-def _log(monkeypatch: pytest.MonkeyPatch) -> None:
-    rows = [(THEN, "update", API), (THEN, "update", "leases/shop/web"), (THEN + 600, "delete", WEB)]
-    rows += [(THEN + 600, "create", SETTINGS), (THEN + 600, "create", "iam.aws.io/roles/admin")]
-    rows += [(int(time.time()) - 60, "create", RECENT)]
-    log = [
-        LogEvent(n, True, at, verb, f"/registry/{key}".encode(), b"", 0) for n, (at, verb, key) in enumerate(rows, 2)
-    ]
-    monkeypatch.setattr("runbook.cli.history.enter_lab", lambda _: None)
-    monkeypatch.setattr("runbook.cli.history.open_host_disks", lambda *_: contextlib.nullcontext())
-    monkeypatch.setattr("runbook.cli.history.read_newest_log", lambda _: SimpleNamespace(name="m1", log=None))
-    monkeypatch.setattr("runbook.operate.forks.earlier_logs.read_events", lambda _, **options: iter(log))
+@pytest.fixture
+def log(monkeypatch: pytest.MonkeyPatch) -> MadeLog:
+    made = MadeLog()
+    disk = SimpleNamespace(name="m1", log=None)
+    monkeypatch.setattr("runbook.operate.forks.earlier_logs.enter_lab", lambda _: None)
+    monkeypatch.setattr("runbook.operate.forks.earlier_logs.open_host_disks", lambda *_: contextlib.nullcontext())
+    monkeypatch.setattr("runbook.operate.forks.earlier_logs.read_newest_log", lambda _: disk)
+    monkeypatch.setattr("runbook.operate.forks.earlier_logs.list_stored_bases", lambda _, forks, __: ([], forks))
+    monkeypatch.setattr("runbook.members.recovery.history.LoggedWrites.of_disk", lambda _: made.open())
+    return made
+
+
+@pytest.fixture
+def _some_writes(log: MadeLog) -> None:
+    log.write(API, "helm")
+    log.write("leases/shop/web")
+    log.wait(600)
+    log.delete(WEB)
+    log.write(SETTINGS, "kubectl-create")
+    log.write("iam.aws.io/roles/admin", "kubectl-create")
+    log.wait(int(time.time()) - 60 - log.now)
+    log.write(RECENT, CONTROLLERS)
 
 
 def run_history(*words: str) -> Result:
@@ -55,12 +66,14 @@ def run_history(*words: str) -> Result:
         pytest.param(("--object", "po", "--since", "30s ago"), [], id="nothing is recent enough"),
     ],
 )
+@pytest.mark.usefixtures("_some_writes")
 def test_the_options_filter_the_listed_changes(words: tuple[str, ...], found: list[str]) -> None:
     done = run_history(*words, "--output=json")
     assert done.exit_code == 0, done.output
     assert [change["object"] for change in json.loads(done.stdout)["changes"]] == found
 
 
+@pytest.mark.usefixtures("_some_writes")
 def test_a_name_that_cannot_be_an_object_is_an_error() -> None:
     as_json = run_history("--object", "deploy/web", "--output=json")
     assert as_json.exit_code == 2, as_json.output
@@ -80,6 +93,7 @@ def test_a_name_that_cannot_be_an_object_is_an_error() -> None:
         pytest.param("-n blgo", RECENT, id="a misspelled namespace"),
     ],
 )
+@pytest.mark.usefixtures("_some_writes")
 def test_an_empty_result_lists_the_nearest_names(words: str, nearest: str) -> None:
     as_json = run_history(*words.split(), "--output=json")
     assert as_json.exit_code == 0, as_json.output
@@ -99,22 +113,63 @@ def test_a_time_without_a_zone_is_refused_with_utc_and_local_suggestions() -> No
     assert "2026-04-09T16:05:00+02:00" in done.output
 
 
+def upgrade(log: MadeLog, release: str, version: int) -> int:
+    number = log.record(release, version, "pending-upgrade", release)
+    for name in (f"deployments/{release}/web", f"secrets/{release}/db", f"services/specs/{release}/web"):
+        log.write(name, "helm", **of_release(release, release))
+    for pod in range(3):
+        log.write(f"pods/{release}/web-{version}-{pod}", CONTROLLERS, **OWNED)
+        log.write(f"crd.projectcalico.org/ipamhandles/{release}-{version}-{pod}", "calico")
+        log.write(f"deployments/{release}/web", CONTROLLERS, "status")
+    log.wait(100)
+    log.record(release, version, "deployed", release)
+    return number
+
+
 @pytest.fixture
-def _burst(monkeypatch: pytest.MonkeyPatch, _log: None) -> None:
-    log = [LogEvent(n, True, THEN, "update", f"/registry/secrets/shop/s{n}".encode(), b"", 0) for n in range(20, 32)]
-    monkeypatch.setattr("runbook.operate.forks.earlier_logs.read_events", lambda _, **options: iter(log))
+def busy_hour(log: MadeLog) -> int:
+    upgrade(log, "pay", 6)
+    log.write("configmaps/shop/prices", "kubectl-client-side-apply")
+    log.write("configmaps/bank/limits", "kubectl-client-side-apply")
+    number = upgrade(log, "pay", 7)
+    log.delete("clusterrolebindings/contractor")
+    log.wait(100)
+    log.terminate("namespaces/blog")
+    for name in ("configmaps/blog/a", "pods/blog/b", "namespaces/blog"):
+        log.delete(name)
+    return number
 
 
-@pytest.mark.usefixtures("_burst")
-def test_the_command_for_a_burst_has_the_plan_and_the_namespace() -> None:
-    done = run_history("-n", "shop")
+@pytest.mark.usefixtures("busy_hour")
+@pytest.mark.parametrize("words", ["", "--deleted", "-n shop", "--object deploy/pay/web"])
+def test_the_screen(words: str) -> None:
+    done = run_history(*words.split())
     assert done.exit_code == 0, done.output
-    assert f"runbook revert --plan {PLAN} -n shop --to 19 --through 31\n" in done.stdout
+    golden(done.stdout.replace(str(PLAN), "plan.yaml"))
 
 
-@pytest.mark.usefixtures("_burst")
-@pytest.mark.parametrize("option", ["--all", "--output=json"])
-def test_each_change_of_a_burst_can_still_be_listed(option: str) -> None:
-    done = run_history(option)
-    assert done.exit_code == 0, done.output
-    assert all(f"secrets/shop/s{n}" in done.stdout for n in range(20, 32))
+def test_json_gives_each_write_the_number_of_its_change(busy_hour: int) -> None:
+    done = run_history("--since", "2026-04-09T14:03:00Z", "--object", "secrets", "--output=json")
+    (last_record,) = json.loads(done.stdout)["changes"]
+    assert last_record["change"] == busy_hour
+    done = run_history("-n", "pay", "--object", "pods", "--output=json")
+    assert [pod["change"] for pod in json.loads(done.stdout)["changes"]] == [None] * 6
+
+
+def test_all_lists_every_write(log: MadeLog, busy_hour: int) -> None:
+    _heading, *rows = (line for line in run_history("--all").stdout.splitlines() if line[:1].isalnum())
+    assert [int(row.split()[1]) for row in rows[: len(log.requests)]] == list(range(log.base + 1, log.revision + 1))
+
+
+def test_an_hour_with_ten_deployments_fits_on_one_screen(log: MadeLog, monkeypatch: pytest.MonkeyPatch) -> None:
+    for version in (1, 2):
+        log.wait(7200)
+        for team in range(10):
+            upgrade(log, f"team-{team}", version)
+            log.wait(200)
+    monkeypatch.setattr("runbook.view.history_changes.time.time", lambda: log.now)
+    monkeypatch.setattr(Screen, "current", lambda: Screen(80, 24))
+    lines = run_history("--since", rfc3339(log.now - 3600)).output.replace(str(PLAN), "plan.yaml").splitlines()
+    assert sum("helm (team-" in line for line in lines) == 10
+    assert Screen(80, 24).count_rows(lines) <= Screen(80, 24).visible_rows
+    golden("\n".join(lines))

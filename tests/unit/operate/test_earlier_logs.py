@@ -24,10 +24,9 @@ def test_the_shipped_log_fills_in_what_the_old_data_lacks(
     monkeypatch, first_old_revision, shipped_revisions, problem_count
 ):
     old = earlier_logs.ChangeLog("old", iter(()), TAKEN + 3600, first_old_revision)
-    events = (SimpleNamespace(revision=revision) for revision in (501, 502, 503))
+    events = (SimpleNamespace(revision=revision, time=TAKEN) for revision in (501, 502, 503))
     search = earlier_logs.LogSearch(PLAN, TAKEN - 60, contextlib.ExitStack())
-    monkeypatch.setattr(search, "_open_old_data", lambda _: [old])
     monkeypatch.setattr(search, "_open_shipped_log", lambda _: earlier_logs.ChangeLog("shipped", events, TAKEN, 501))
-    _, shipped = search._open_replaced_logs(SimpleNamespace(old_data="old"), 0, [BASE], 5)
-    assert [event.revision for event in shipped.events] == shipped_revisions
+    _, shipped = search._add_shipped_logs([old], 0, [BASE], 5)
+    assert [event.revision for event in shipped.events()] == shipped_revisions
     assert len(search.problems) == problem_count

@@ -15,7 +15,7 @@ from runbook.etcd_files.format.protobuf import is_terminating
 from runbook.etcd_files.wal import records
 from runbook.members.recovery.history import LogEvent, read_events, read_newest_log
 from runbook.model.object_name import parse_object
-from runbook.view.history import ChangeFilter
+from runbook.view.history_search import ChangeFilter
 from tests.support.members import Member, b64, cluster, disks_of, notes_by_id, recover
 from tests.support.wal import proto
 

@@ -1,0 +1,144 @@
+"""Follow Helm's releases through a log, so that each install, upgrade, rollback or uninstall is one change.
+
+Helm writes a record with a pending status, then its hooks and the chart's objects, and after any wait the record again.
+It may first delete its oldest records. An uninstall begins with an update of the newest record, and ends by deleting
+all records. Source: pkg/action and pkg/storage of Helm 3 and 4.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from runbook.changes.change import PAUSE_SECONDS, Change
+from runbook.changes.evidence import INSTANCE_LABEL, Evidence
+from runbook.etcd_files.format.object_names import namespace_of
+from runbook.members.recovery.history import DELETION_VERBS, LogEvent
+from runbook.model.deployment_tools import HELM, find_tool
+
+_RECORD = re.compile(rb"/registry/(?:secrets|configmaps)/([^/]+)/sh\.helm\.release\.v1\.([^/]+)\.v([0-9]{1,9})")
+_FINAL_STATUSES = ("deployed", "failed", "uninstalled")
+
+
+class Record(NamedTuple):
+    """What the key of a release's record says, which is readable also if the record is encrypted."""
+
+    namespace: str
+    name: str
+    version: int
+
+
+def parse_record(key: bytes) -> Record | None:
+    """Return the release and the version whose record has this key; None for any other key."""
+    match = _RECORD.fullmatch(key)
+    if not match:
+        return None
+    return Record(match[1].decode(errors="replace"), match[2].decode(errors="replace"), int(match[3]))
+
+
+@dataclass
+class _Operation:
+    """One run of Helm. Unless it ``is_waiting``, it may have ended, and a pause ends it."""
+
+    namespace: str
+    name: str
+    change: Change
+    version: int = 0
+    is_waiting: bool = False
+    is_uninstall: bool = False
+    last_time: int = 0
+    keys: set[bytes] = field(default_factory=set)
+
+    def add(self, event: LogEvent) -> None:
+        self.change.writes.append(event)
+        self.keys.add(event.key)
+        self.last_time = max(self.last_time, event.time)
+
+    def has_paused(self, now: int) -> bool:
+        return now - self.last_time > PAUSE_SECONDS
+
+
+class Releases:
+    """The runs of Helm that are under way. What they take never depends on any other change."""
+
+    def __init__(self) -> None:
+        self.changes: list[Change] = []
+        self._open: dict[str, _Operation] = {}
+        """By NAMESPACE/NAME."""
+        self._now = 0
+
+    def are_under_way(self, now: int) -> bool:
+        """End the runs that are over at this time, and return True if any other is left."""
+        if now != self._now:
+            self._now = now
+            self._open = {name: run for name, run in self._open.items() if run.is_waiting or not run.has_paused(now)}
+        return bool(self._open)
+
+    def add_record(self, record: Record, event: LogEvent, evidence: Evidence) -> Change:
+        """Add a write of a record to the run that it continues or begins, and return the change of that run."""
+        release = f"{record.namespace}/{record.name}"
+        is_deletion = event.verb in DELETION_VERBS
+        run = self._open.get(release)
+        if run is None or _begins_another(run, record, event):
+            run = self._open[release] = _Operation(record.namespace, record.name, Change(subject=record.name))
+            self.changes.append(run.change)
+        run.add(event)
+        if is_deletion:
+            run.is_waiting = run.is_waiting and record.version != run.version
+            return run.change
+
+        if not run.change.manager:
+            is_helm = not evidence.manager or find_tool(evidence.manager) == HELM
+            run.change.manager = HELM if is_helm else evidence.manager
+        status = evidence.metadata.marks.get("status", "")
+        if record.version < run.version or status == "superseded":
+            return run.change
+        if not run.version:
+            run.version = record.version
+            run.change.subject = f"{record.name}.v{record.version}"
+            run.is_uninstall = status == "uninstalling" or (not status and event.verb == "update")
+        if status in _FINAL_STATUSES:
+            del self._open[release]
+        # An encrypted record hides its status. If Helm goes on after an update of it, the next write follows at once.
+        run.is_waiting = bool(status) or event.verb != "update"
+        return run.change
+
+    def add_object(self, event: LogEvent, evidence: Evidence) -> Change | None:
+        """Add a write of another object to the run that has made it, and return that change; None if none has."""
+        is_deletion = event.verb in DELETION_VERBS
+        run = self._find_deleter(event, evidence) if is_deletion else self._find_writer(event, evidence)
+        if run is None:
+            return None
+        run.add(event)
+        run.is_waiting = True
+        return run.change
+
+    def _find_writer(self, event: LogEvent, evidence: Evidence) -> _Operation | None:
+        run = self._find_owner(event, evidence) if evidence.manager else None
+        is_by_helm = HELM in evidence.manager.lower()  # also Flux's helm-controller, and Terraform's provider
+        return run if run and (is_by_helm or evidence.manager == run.change.manager) else None
+
+    def _find_deleter(self, event: LogEvent, evidence: Evidence) -> _Operation | None:
+        """Helm deletes a hook after any wait, but a chart's objects directly after its other writes."""
+        is_hook = "helm.sh/hook" in evidence.metadata.marks
+        run = self._find_owner(event, evidence) if is_hook or HELM in evidence.applications else None
+        if run is None or not (run.is_waiting or run.is_uninstall):
+            return None
+        return run if (is_hook and event.key in run.keys) or not run.has_paused(event.time) else None
+
+    def _find_owner(self, event: LogEvent, evidence: Evidence) -> _Operation | None:
+        """Return the run of the object's release. A hook does not name its release, so only one may be in question."""
+        if release := evidence.applications.get(HELM):
+            return self._open.get(release)
+        namespace = namespace_of(event.key).decode(errors="replace")
+        runs = [run for run in self._open.values() if namespace in ("", run.namespace)]
+        runs = [run for run in runs if run.name == evidence.metadata.marks.get(INSTANCE_LABEL)] or runs
+        return runs[0] if len(runs) == 1 else None
+
+
+def _begins_another(run: _Operation, record: Record, event: LogEvent) -> bool:
+    """Return True if a write of a record is not by the run that is open, which may have been killed."""
+    if event.verb in DELETION_VERBS:
+        return bool(run.version) and not run.is_uninstall
+    return bool(run.version) and (record.version > run.version or event.verb == "create")
