@@ -9,7 +9,11 @@ shift
 tab=$(printf '\t')
 rm -f "$list.failed" "$list.refusals" "$list.unread"
 seconds() { cut -d . -f 1 /proc/uptime; }
-merge() { printf '%s\n' "$input" | "$@" -f - --type=merge --field-manager=runbook --patch "$argument"; }
+# Linux limits one argument to 128 KiB, and field managers can be larger.
+merge() {
+  (umask 077 && printf '%s\n' "$argument" >"$list.patch.$lane") || return
+  printf '%s\n' "$input" | "$@" -f - --type=merge --field-manager=runbook --patch-file "$list.patch.$lane"
+}
 # One `kubectl patch` gives all its objects the same. So these are read, and written back if nobody has changed them.
 # `kubectl replace` would overwrite the last applied configuration.
 # shellcheck disable=SC2317,SC2329 # insist calls it
@@ -52,6 +56,7 @@ in_lanes() {
       done &
   done
   wait
+  rm -f "$list".patch.*
 }
 limit='' sweeps=0
 in_lanes "$@"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlencode
 
@@ -161,11 +162,20 @@ def look_at_run(target: Target, purpose: scopes.Purpose = scopes.Purpose.DELETIO
     return _look(target, target.run_dir, purpose, "none")
 
 
-def look_at_updates(target: Target, tag: str) -> Command:
-    """Return the question for the updates of a revert, or for their undos, that have no record yet."""
-    timeout = target.plan.timeouts.restore
-    question = script(LOOK_UPDATES, target.run_dir, tag, *kubectl(target), timeout=timeout, changes=False)
-    return replace(question, large_output=True, secret_output=True)
+def look_at_updates(target: Target, tag: str, first: int = 1) -> Command:
+    """Return the question for the updates of a revert, or for their undos, that have no record yet.
+
+    It is asked in pages. ``first`` is the number of the first update on this page.
+    """
+    words = (target.run_dir, tag, str(first), *kubectl(target))
+    question = script(LOOK_UPDATES, *words, timeout=target.plan.timeouts.restore, changes=False)
+    next_page = partial(_look_at_next_page, target, tag, first)
+    return replace(question, large_output=True, secret_output=True, sequel=next_page)
+
+
+def _look_at_next_page(target: Target, tag: str, first: int, result: Result) -> Command | None:
+    following = result.out.rpartition(f"{parcel.NEXT_PAGE}\t")[2].strip()
+    return look_at_updates(target, tag, int(following)) if following.isdecimal() and int(following) > first else None
 
 
 def _look(target: Target, *arguments: str) -> Command:

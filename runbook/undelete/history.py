@@ -97,6 +97,13 @@ class DeletionHistory:
         """Return all keys as of a revision. Raises Refused."""
         return Index("etcd's data", self.database, WantedKeys(), self._keys, revision)
 
+    def list_creations_after(self, key: bytes, revision: int, *, exists: bool) -> Iterator[bytes]:
+        """Yield the value of each object that got this key after a revision. ``exists``: it had an object then."""
+        for write in reversed(list(self._writes_after(key, revision))):
+            if write.place and not exists:
+                yield self._value(key, write.place)
+            exists = bool(write.place)
+
     def owner_keys(self, reference: Json, namespace: str) -> list[bytes]:
         """Return the written keys that a reference to an owner may mean. Only a built-in kind shows its plural."""
         built_in = kinds.find_built_in(reference["kind"].lower())

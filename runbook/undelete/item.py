@@ -115,6 +115,10 @@ class ParcelItem:
     content: str = ""
     replaced_content: str = ""
     """For such an object: the digests of the content that it shall have, and of the content that it had."""
+    paths: list[Any] = field(default_factory=list)
+    """The fields that these digests cover; the whole content if there are none."""
+    conflicting_fields: list[str] = field(default_factory=list)
+    """For a conflict: the fields that have a third value."""
     replaced_managers: str = ""
     """The name of the field managers that a rollback gives back to it."""
 
@@ -166,6 +170,18 @@ def last_applied(body: Json) -> Json:
         return applied if (id_of(applied), applied["apiVersion"]) == (id_of(body), body["apiVersion"]) else {}
     except ValueError, LookupError, TypeError, AttributeError:
         return {}
+
+
+def with_last_applied(body: Json, text: str | None) -> Json:
+    """Return an object with this last applied configuration, or without any. It shares its parts with ``body``."""
+    metadata = dict(body["metadata"])
+    annotations = dict(metadata.pop("annotations", None) or {})
+    annotations.pop(LAST_APPLIED[-1], None)
+    if text:
+        annotations[LAST_APPLIED[-1]] = text
+    if annotations:
+        metadata["annotations"] = annotations
+    return {**body, "metadata": metadata}
 
 
 def digests(body: Json) -> dict[str, str]:

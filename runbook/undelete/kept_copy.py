@@ -27,12 +27,13 @@ from runbook.model.plan import Plan
 from runbook.runs.directory import state_dir
 from runbook.undelete import migrations, parcel
 from runbook.undelete.deletion import Deletion
+from runbook.undelete.revert_copy import WANTED, RevertCopy
 
 SUFFIX = ".sealed"
 RECENT_SUFFIX = "-recent"
 """How the name of a copy ends if it has a namespace's recent deletions."""
 REVERT_SUFFIX = "-revert"
-"""How it ends if the copy is the parcel of a revert."""
+"""How it ends if the copy belongs to a revert."""
 
 
 @dataclass
@@ -98,7 +99,7 @@ class KeptCopy:
 
     @property
     def is_of_revert(self) -> bool:
-        """True if it has the parcel of a revert, and not a deletion."""
+        """True if it has the selection of a revert, and not a deletion."""
         return self.path.stem.endswith(REVERT_SUFFIX)
 
     @property
@@ -131,6 +132,9 @@ class KeptCopy:
 
     def open_deletion(self, secret: bytes) -> Deletion | None:
         """Return the deletion, if this secret opens it. Raises Refused if a later release has written it."""
+        if self.is_of_revert:
+            saved = self.open_revert(secret)
+            return saved.states[WANTED] if saved else None
         plain = self.read(secret)
         if not plain:
             return None
@@ -139,6 +143,13 @@ class KeptCopy:
         if later := formats.DELETED_OBJECTS.describe_if_later(parcel.read_format(plain)):
             raise Refused(f"{self.path} is {later}", reference="later-release")
         return migrations.parcel_as_deletion(plain)
+
+    def open_revert(self, secret: bytes) -> RevertCopy | None:
+        """Return a revert's selection, if this secret opens it. Raises Refused if a later release has written it."""
+        plain = self.read(secret) if self.is_of_revert else b""
+        if plain.startswith(b"{"):
+            return RevertCopy.from_stored(plain, str(self.path))
+        return migrations.parcel_as_revert(plain) if plain else None
 
     def require_deletion(self, secret: bytes) -> Deletion:
         """Return the deletion in a copy that somebody has named. Raises Refused."""

@@ -10,16 +10,21 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace
 
+from runbook.etcd_files.objects.cleaning import LAST_APPLIED
 from runbook.etcd_files.objects.decoding import Json
 from runbook.model.deployment_tools import KUBERNETES_MANAGERS
 from runbook.undelete import work
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
+from runbook.undelete.field_sets import format_members, list_members
 from runbook.undelete.item import ParcelItem
 from runbook.undelete.parcel import compact_json
 
 RUNBOOK_MANAGER = "runbook"
 _RUN_MANAGERS = ((RUNBOOK_MANAGER, "Update"), ("kubectl", "Update"))
 """`kubectl apply set-last-applied` takes no name."""
+REVERT_MARK: Json = {"f:reverting": {}}
+"""No object has this field. runbook manages it from an update until the step for the managers has run."""
+_LAST_APPLIED = tuple(f"f:{name}" for name in LAST_APPLIED)
 _RARE_BELOW = 10
 """Below so many objects of one shape, the start of kubectl costs more than reading them."""
 
@@ -80,6 +85,8 @@ def _merge(item: ParcelItem, old: str, live: LiveObject) -> list[Json]:
     Fields that others have written since the creation stay theirs. A reference to an owner is managed by its UID, so
     the old UIDs are replaced by the new ones.
     """
+    if any(REVERT_MARK.keys() <= entry.get("fieldsV1", {}).keys() for entry in managers_of(live.body)):
+        return hand_back_fields(json.loads(old), managers_of(live.body))
     uids = {(live_owner["kind"], live_owner["name"]): live_owner["uid"] for live_owner in live.owners}
     for owner in item.owners:
         old_uid = owner["uid"]
@@ -92,6 +99,28 @@ def _merge(item: ParcelItem, old: str, live: LiveObject) -> list[Json]:
         elif _identity(entry)[:2] not in _RUN_MANAGERS:
             entries.setdefault(_identity(entry), entry)
     return list(entries.values())
+
+
+def hand_back_fields(old: list[Json], present: list[Json]) -> list[Json]:
+    """Give the fields that an update has written their ``old`` managers. All other fields keep the ``present`` ones.
+
+    The API server has made runbook the only manager of each field that the update has changed.
+    """
+    written = {_LAST_APPLIED}
+    entries = {}
+    members = {}
+    for entry in present:
+        if entry.get("manager") == RUNBOOK_MANAGER:
+            written |= list_members(entry)
+        else:
+            entries[_identity(entry)] = entry
+            members[_identity(entry)] = list_members(entry) - {_LAST_APPLIED}
+    for entry in old:
+        if entry.get("manager") != RUNBOOK_MANAGER and (returned := list_members(entry) & written):
+            entries.setdefault(_identity(entry), entry)
+            members[_identity(entry)] = members.get(_identity(entry), set()) | returned
+    merged = [{**entry, "fieldsV1": format_members(members[name])} for name, entry in entries.items() if members[name]]
+    return merged or [{}]  # to an API server, an empty list means no change
 
 
 def _identity(entry: Json) -> tuple[object, ...]:

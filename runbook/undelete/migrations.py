@@ -1,19 +1,29 @@
-"""What differs in the kept copies of 0.4.0. Such a copy is a parcel, is named after its plan, and has no record."""
+"""What differs in the kept copies of earlier releases.
+
+A deletion's copy of 0.4.0 is a parcel, is named after its plan, and has no record. A revert's copy of 0.10.0 is a
+parcel too, and is named after its exact selection.
+"""
 
 from __future__ import annotations
 
 import contextlib
 import hashlib
 import zlib
+from collections.abc import Sequence
 from pathlib import Path
 
+from runbook.etcd_files.format.object_names import matches
 from runbook.etcd_files.objects.cleaning import LAST_APPLIED
+from runbook.etcd_files.objects.decoding import Json
 from runbook.model import kinds
+from runbook.model.object_name import ObjectName
 from runbook.model.plan import Plan
-from runbook.undelete import parcel
+from runbook.model.repairs import Revert
+from runbook.undelete import parcel, selection, updates
 from runbook.undelete.cluster_objects import Resource, undelete_entries
 from runbook.undelete.deletion import Deletion, DeletionMetadata, SavedObject
 from runbook.undelete.item import AVAILABLE_FIELDS, ParcelItem
+from runbook.undelete.revert_copy import EXPECTED, WANTED, RevertCopy
 
 ROLLBACK_MARKER_SUFFIX = ".undone"
 _KEY_PATHS = {"services": "services/specs", "endpoints": "services/endpoints", "nodes": "minions"}
@@ -25,6 +35,37 @@ def name_copy(plan: Plan) -> str:
     node = plan.node(entries[0].via)
     what = repr((node.name, node.peer_urls, sorted((entry.target, entry.source) for entry in entries)))
     return f"{plan.name}-{hashlib.sha256(what.encode()).hexdigest()[:12]}"
+
+
+def name_revert_copy(plan_name: str, entries: Sequence[Revert]) -> str:
+    """Return how the name of a copy with exactly this selection begins."""
+    selected = sorted((entry.target, entry.source, entry.through, entry.restored) for entry in entries)
+    return f"{plan_name}-{hashlib.sha256(repr(selected).encode()).hexdigest()[:8]}"
+
+
+def parcel_as_revert(packed: bytes) -> RevertCopy:
+    """Return the states that a parcel shows. It names no targets, and lacks the earlier versions of its conflicts."""
+    wanted = parcel_as_deletion(packed)
+    expected = Deletion(DeletionMetadata([]))
+    items = {item.id: item for item in parcel.read_changed_items(packed)}
+    managers = parcel.read_managers(packed)
+    for update in updates.parse_updates(parcel.read_update_lines(packed)):
+        item = items[update.id]
+        key = _key_of(item, _kind_in_etcd(item))
+        update.request["metadata"]["managedFields"] = managers.get(item.managers)
+        update.replaced["metadata"]["managedFields"] = managers.get(item.replaced_managers)
+        wanted.objects[key] = _save(update.request, item)
+        expected.objects[key] = _save(update.replaced, item)
+    return RevertCopy(packed, {WANTED: wanted, EXPECTED: expected}, keys=set(wanted.objects))
+
+
+def selects_whole_parcel(names: Sequence[ObjectName], saved: RevertCopy) -> bool:
+    """Return True if these names select all objects of a parcel, which can then be used as it is."""
+    keys = set(saved.keys)
+    named = {key for key in keys if any(matches(name, key) for name in names)}
+    namespaces = [f"/registry/namespaces/{name.name}".encode() for name in names if name.built_in_kind == "namespaces"]
+    is_content = selection.content_filter([*named, *namespaces])
+    return all(map(is_content, keys - named))
 
 
 def read_record_times(copy: Path) -> tuple[float, float]:
@@ -42,6 +83,7 @@ def parcel_as_deletion(packed: bytes) -> Deletion:
     plurals = {item.defines: item.id.name for item in items.values() if item.defines}
     applied = dict(parcel.read_requests(packed, "applied"))
     with_status = dict(parcel.read_requests(packed, "status"))
+    managers = parcel.read_managers(packed)
     deletion = Deletion(
         DeletionMetadata([], notes=[vars(note) for note in parcel.read_notes(packed) if note.do]), parcel=packed
     )
@@ -49,6 +91,8 @@ def parcel_as_deletion(packed: bytes) -> Deletion:
         item = items[script_name]
         kind = plurals.get(item.id.kind) or _kind_in_etcd(item)
         body["metadata"] |= {"uid": item.uid, "ownerReferences": item.owners, "creationTimestamp": item.created}
+        if item.managers in managers:
+            body["metadata"]["managedFields"] = managers[item.managers]
         if script_name in applied:
             body["metadata"].setdefault("annotations", {})[LAST_APPLIED[-1]] = applied[script_name]
         if script_name in with_status:
@@ -57,12 +101,20 @@ def parcel_as_deletion(packed: bytes) -> Deletion:
             body["status"] = {AVAILABLE_FIELDS[item.id.kind]: item.available}
         if item.volume:
             deletion.metadata.policies[item.volume] = item.reclaim_policy
-        plural, _, group = kind.partition(".")
-        parts = ("/registry", group, _KEY_PATHS.get(kind, plural), item.id.namespace, item.id.name)
-        key = "/".join(filter(None, parts)).encode()
-        deletion.objects[key] = SavedObject(zlib.compress(parcel.compact_json(body).encode(), 1), uid=item.uid)
+        key = _key_of(item, kind)
+        deletion.objects[key] = _save(body, item)
         deletion.metadata.roots.append(key.decode("latin-1"))
     return deletion
+
+
+def _key_of(item: ParcelItem, kind: str) -> bytes:
+    plural, _, group = kind.partition(".")
+    parts = ("/registry", group, _KEY_PATHS.get(kind, plural), item.id.namespace, item.id.name)
+    return "/".join(filter(None, parts)).encode()
+
+
+def _save(body: Json, item: ParcelItem) -> SavedObject:
+    return SavedObject(zlib.compress(parcel.compact_json(body).encode(), 1), uid=item.uid)
 
 
 def _kind_in_etcd(item: ParcelItem) -> str:

@@ -15,9 +15,12 @@ It is compressed text. Each line has a tag and further fields, separated by tabs
 
 A revert adds the following. Each object that it updates has a line for the update, and then one for its undo:
 
-    revert    WORD  WAVE  JSON  JSON      the request, and what kubectl had last applied to that version
-    put-back  WORD  WAVE  JSON  JSON
-    summary   JSON                        the counts and the hazards; see ``runbook.comparison.summary``
+    revert    WORD  WAVE  JSON  APPLIED  PATH    the request
+    put-back  WORD  WAVE  JSON  APPLIED  PATH    the version that it replaces
+    summary   JSON                               the counts and the hazards; see ``runbook.comparison.summary``
+
+APPLIED is kubectl's last applied configuration, which `kubectl replace` would overwrite, so it is set afterwards. If
+kubectl cannot set it either, APPLIED is `inside`, and the whole object is sent to its PATH in the API.
 """
 
 from __future__ import annotations
@@ -32,12 +35,16 @@ from enum import StrEnum
 from itertools import takewhile
 
 from runbook.base import formats
+from runbook.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.undelete import scopes
-from runbook.undelete.item import ObjectId, ParcelItem, digest
+from runbook.undelete.item import ObjectId, ParcelItem, digest, last_applied, with_last_applied
 
 FILE = "objects.gz"
 REVERT, PUT_BACK = "revert", "put-back"
+INSIDE = "inside"
+NEXT_PAGE = "next"
+"""The tag of the last line that ``look_updates.sh`` prints."""
 _AS_GZIP = 16 + zlib.MAX_WBITS
 
 
@@ -100,14 +107,16 @@ class Packer:
             self._write_line("status", item.script_name, compact_json(request).removeprefix('{"metadata":{"uid":"'))
             self._needs.append(f"needs\tstatus\t{item.script_name}")
 
-    def add_update(self, item: ParcelItem, wanted: tuple[Json, Json], replaced: tuple[Json, Json]) -> None:
-        """Add an object that exists. Each version is a request, and what kubectl had last applied."""
+    def add_update(self, item: ParcelItem, request: tuple[Json, str], replaced: tuple[Json, str]) -> None:
+        """Add an object that exists. Each version has its path in the API."""
         self.items[item.id] = item
         word = "/".join((item.id.kind.partition(".")[0], item.id.namespace, item.id.name, item.uid))
-        for tag, (request, applied) in ((REVERT, wanted), (PUT_BACK, replaced)):
-            self._write_line(
-                tag, word, str(int(item.wave)), compact_json(request), compact_json(applied) if applied else ""
-            )
+        for tag, (body, path) in ((REVERT, request), (PUT_BACK, replaced)):
+            if applied := last_applied(body):
+                columns = (compact_json(with_last_applied(body, None)), compact_json(applied))
+            else:
+                columns = (compact_json(body), INSIDE if field_at(body, LAST_APPLIED) else "")
+            self._write_line(tag, word, str(int(item.wave)), *columns, path)
 
     def add_summary(self, summary: Json) -> None:
         """Add the summary of a revert."""
@@ -175,6 +184,12 @@ def read_update_lines(packed: bytes) -> Iterator[str]:
     """Yield the lines for the updates of a revert, and for their undo."""
     with gzip.open(io.BytesIO(packed), "rt", encoding="utf-8") as file:
         yield from (line for line in file if line.startswith((f"{REVERT}\t", f"{PUT_BACK}\t")))
+
+
+def read_managers(packed: bytes) -> dict[str, list[Json]]:
+    """Return the field managers by their names."""
+    rows = (rest.split("\t") for _, rest in read_requests(packed, "fields"))
+    return {name: json.loads(text) for name, text in rows}
 
 
 def read_summary(packed: bytes) -> Json:

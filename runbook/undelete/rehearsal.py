@@ -15,8 +15,7 @@ from runbook.etcd_files.objects.decoding import Json
 from runbook.model.step import Command, Target
 from runbook.undelete import cluster_objects, parcel, updates, work
 from runbook.undelete.cluster_objects import ClusterObjects
-from runbook.undelete.content import build_request
-from runbook.undelete.item import DEFINITION, NAMESPACE, POD, SERVICE_ACCOUNT, ObjectId, id_of
+from runbook.undelete.item import DEFINITION, NAMESPACE, POD, SERVICE_ACCOUNT, ObjectId, id_of, with_last_applied
 from runbook.undelete.parcel import ObjectForm, compact_json
 from runbook.undelete.updates import Update, UpdateState
 
@@ -55,7 +54,7 @@ def rehearse(packed: bytes, cluster: ClusterObjects, ask: cluster_objects.Ask, t
     for update in _read_again([testable[name] for name in failed], ask, target):
         state = update.find_state()
         if state is UpdateState.PENDING:
-            renewed[update.id] = build_request(update.request, update.live)
+            renewed[update.id] = update.renewal.request
             continue
         rehearsal.update_count -= 1
         if state is UpdateState.CONFLICT:
@@ -65,7 +64,7 @@ def rehearse(packed: bytes, cluster: ClusterObjects, ask: cluster_objects.Ask, t
         for name in _find_refused(verb, requests, ask, target):
             # A reason may quote the object.
             may_ask = name.kind != "Secret" and sum(map(bool, rehearsal.refused.values())) < _MAX_REASONS
-            answer = ask(build_dry_run(target, verb, [compact_json(requests[name])])) if may_ask else None
+            answer = ask(build_dry_run(target, verb, [_format_request(requests[name])])) if may_ask else None
             rehearsal.refused[name] = replace(answer, out="").tail(2) if answer else ""
     return rehearsal
 
@@ -90,11 +89,16 @@ def _feed(target: Target, objects: Sequence[str], lanes: int, *words: str) -> Co
     return replace(command, large_output=True, secret_output=True, input=packed)
 
 
+def _format_request(request: Json) -> str:
+    """Leave the last applied configuration out, because kubectl would put the whole object into that annotation."""
+    return compact_json(with_last_applied(request, None))
+
+
 def _find_refused(
     verb: str, requests: Mapping[ObjectId, Json], ask: cluster_objects.Ask, target: Target
 ) -> list[ObjectId]:
     accepted = set()
-    for batch in _split_into_batches(map(compact_json, requests.values())):
+    for batch in _split_into_batches(map(_format_request, requests.values())):
         result = ask(build_dry_run(target, verb, batch))
         output = result.out if result.code == 1 else cluster_objects.require_output(replace(result, err=""))
         for line in output.splitlines():

@@ -4,55 +4,83 @@ from __future__ import annotations
 
 import contextlib
 from collections import defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from itertools import chain
 from typing import NamedTuple
 
 from runbook.base.errors import Refused
 from runbook.comparison.changes import compare
 from runbook.comparison.stamps import Stamp, is_written_by_cluster
-from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, matches
+from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, matches, parts_of
 from runbook.etcd_files.objects import controlled
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.index import Index, label
+from runbook.etcd_files.objects.order import Wave, wave_of
 from runbook.model.object_name import ObjectName
-from runbook.undelete import content, roles, selection
+from runbook.model.repairs import ALL_OBJECTS
+from runbook.undelete import authorship, content, erasure, note_ids, roles, selection
+from runbook.undelete.content import Circumstances, KeptField
 from runbook.undelete.item import CRON_JOB, controller_of, kind_with_group
+from runbook.undelete.lost_work import Lineage
+from runbook.undelete.merging import Path
 
 _KINDS_OF_THE_CLUSTER = (
     *("other", "ipaddresses", "volumeattachments", "csinodes", "csistoragecapacities", "resourceslices"),
     *("certificatesigningrequests", "peerserverleases"),
-    *(f"{kind}.crd.projectcalico.org" for kind in ("ipamblocks", "ipamhandles", "blockaffinities")),
-    *(f"cilium{kind}.cilium.io" for kind in ("endpoints", "endpointslices", "identities", "nodes")),
 )
 """These record what the cluster is doing now, such as which pod has an address. An earlier version would be wrong."""
+_AUTOSCALERS = (b"/registry/horizontalpodautoscalers/", b"/registry/keda.sh/scaledobjects/")
 
 
 @dataclass(frozen=True)
 class States:
-    """The sets of data that a revert compares. Each index has all keys."""
+    """The sets of data that a revert compares. ``wanted`` and ``expected`` may have each key at its own revision."""
 
     wanted: Index
     expected: Index
-    """What the revert means to replace. An object with other content now is a conflict."""
+    """The end of the mistake, or what a restore has served. The change from ``wanted`` to this is taken back."""
     now: Index
     unwanted: Index | None = None
     """For the work that a restore has lost: the end of the mistake. What has not changed since does not come back."""
     has_job_ended: Callable[[bytes], bool] = lambda _: False
     """Returns True for a deleted Job that is known to have ended before its deletion."""
+    was_created_again: Callable[[bytes], bool] = lambda _: False
+    """Returns True if somebody has created this object since ``expected``."""
+    lineage: Lineage | None = None
+    """It is set for the work that a restore has lost."""
+    within: Container[bytes] | None = None
+    """The only keys that can be selected, if the indexes lack the others."""
 
-    is_after_restore: bool = False
+    @property
+    def is_after_restore(self) -> bool:
+        """True if the revert brings back the work that a restore has lost."""
+        return self.lineage is not None
+
+    @property
+    def has_end(self) -> bool:
+        """True if the end of the mistake is known."""
+        return bool(self.unwanted) if self.is_after_restore else self.expected is not self.now
 
 
 class Versions(NamedTuple):
-    """An object as it shall be and as it is, with the digests of its content after and before the update."""
+    """An object as it was and as it is, and the request that gives the fields in ``changed`` their earlier values."""
 
     wanted: Json
     now: Json
-    content: str
-    replaced_content: str
+    request: Json
+    changed: Sequence[Path]
+
+
+class Conflict(NamedTuple):
+    """An object that is left alone. ``request`` is what it would be if the revert overwrote the later change."""
+
+    request: Json
+    changed: Sequence[Path] = ()
+    fields: Sequence[Path] = ()
+    """The fields that have a third value. There are none if the whole object was deleted or created since."""
 
 
 @dataclass
@@ -61,27 +89,30 @@ class Reversal:
 
     updates: dict[bytes, Versions] = field(default_factory=dict)
     deleted: dict[bytes, Json] = field(default_factory=dict)
-    conflicts: dict[bytes, Json] = field(default_factory=dict)
-    """Each has the wanted version."""
+    conflicts: dict[bytes, Conflict] = field(default_factory=dict)
+    kept: dict[bytes, list[KeptField]] = field(default_factory=dict)
+    """The fields that keep their present values. Such an object need not have an update."""
     new: list[Json] = field(default_factory=list)
     already_back: list[bytes] = field(default_factory=list)
     left_out: dict[str, set[bytes]] = field(default_factory=lambda: defaultdict(set))
     """By the reason."""
+    unattributed: list[bytes] = field(default_factory=list)
+    """The custom resources that no known deployment tool has written."""
+    older: list[bytes] = field(default_factory=list)
+    """The objects of which the restore has served a later state than the replaced data has."""
     unwanted: set[bytes] = field(default_factory=set)
     """These do not come back, not even with their namespace or their owner."""
-    retained: list[bytes] = field(default_factory=list)
-    """The volumes that do not get the reclaim policy Delete back."""
-    not_scaled_down: list[bytes] = field(default_factory=list)
-    """The StatefulSets that keep their replicas, because Kubernetes would delete the claims of the surplus pods."""
     emptied: list[bytes] = field(default_factory=list)
     """The volumes that do not come back, because their data was deleted with them."""
     named: set[bytes] = field(default_factory=set)
     """The objects that were asked for by their own names."""
+    judged: set[bytes] = field(default_factory=set)
+    """All of the above that a later command may select, so without what is left to a controller."""
 
     @property
     def is_empty(self) -> bool:
         """True if no object is selected."""
-        return not (self.updates or self.deleted or self.conflicts or self.already_back or self.not_scaled_down)
+        return not (self.updates or self.deleted or self.conflicts or self.already_back or self.kept)
 
 
 def is_kept_by_cluster(key: bytes) -> bool:
@@ -100,6 +131,7 @@ class ReversalFinder:
         self._partial = partial
         self._reversal = Reversal()
         self._is_dying: dict[tuple[int, bytes], bool] = {}
+        self._named_groups: list[ObjectName] = []
 
     def find(self, names: Sequence[ObjectName]) -> Reversal:
         """Return what becomes of these objects. A namespace or a definition includes its content. Raises Refused."""
@@ -108,15 +140,22 @@ class ReversalFinder:
         self._reversal.named = {*states.wanted.find_keys(*single_names), *states.expected.find_keys(*single_names)}
         is_content = selection.content_filter(self._reversal.named)
         groups = [name for name in names if not name.is_single]
+        self._named_groups = [name for name in groups if name.key != ALL_OBJECTS]
 
         def is_selected(key: bytes) -> bool:
+            if states.within is not None and key not in states.within:
+                return False
             return key in self._reversal.named or is_content(key) or any(matches(name, key) for name in groups)
 
-        changes = compare(
-            replaced=_stamps_of(states.expected, is_selected), served=_stamps_of(states.wanted, is_selected)
-        )
+        expected, wanted = (_stamps_of(index, is_selected) for index in (states.expected, states.wanted))
+        changes = compare(replaced=expected, served=wanted)
         for key in sorted(set(chain(changes.created, changes.changed, changes.deleted))):
             if is_kept_by_cluster(key):
+                continue
+            revisions = (stamps[key].changed if key in stamps else 0 for stamps in (wanted, expected))
+            if states.lineage and not states.lineage.is_lost(*revisions):
+                self._reversal.older.append(key)
+                self._reversal.unwanted.add(key)
                 continue
             try:
                 self._judge(key)
@@ -133,45 +172,103 @@ class ReversalFinder:
         reversal = self._reversal
         wanted = self._read_lasting(states.wanted, key)
         expected = self._read_lasting(states.expected, key)
-        if _have_same_content(wanted, expected):
+        if _have_same_content(wanted, expected) and _owners_of(wanted) == _owners_of(expected):
             return
-        if states.unwanted and _have_same_content(wanted, self._read_lasting(states.unwanted, key)):
-            reversal.unwanted.add(key)
-            return
+        earlier = expected
+        if states.unwanted:
+            earlier = self._read_lasting(states.unwanted, key)
+            if _have_same_content(wanted, earlier):
+                reversal.unwanted.add(key)
+                return
         is_unchanged = states.now is states.expected or _stamp_of(states.now, key) == _stamp_of(states.expected, key)
         now = expected if is_unchanged else self._read_lasting(states.now, key)
         if not wanted:
-            if now and roles.role_of(key, now, states.now) == roles.CREATED:
+            if now and roles.role_of(key, now, states.now) == roles.CREATED and self._may_be_deployed(key, now):
                 reversal.new.append(now)
-        elif reason := self._find_reason_to_leave_out(key, wanted, now):
+                reversal.judged.add(key)
+            return
+        if reason := self._find_reason_to_leave_out(key, wanted, now):
             reversal.left_out[reason].add(key)
-        elif not is_unchanged and _have_same_content(wanted, now):
+            return
+
+        reversal.judged.add(key)
+        records: Sequence[Path] = ()
+        if expected and self._needs_evidence(key):
+            old, new = (earlier or expected, wanted) if states.is_after_restore else (wanted, expected)
+            is_deployed, records = authorship.find_authorship(old, new)
+        else:
+            is_deployed = self._may_be_deployed(key, wanted) or self._was_deleted_with_container(key)
+        if not is_deployed:
+            reversal.unattributed.append(key)
+        elif expected and now:
+            if states.unwanted and earlier:
+                wanted = _only_later_work(wanted, earlier, expected)
+            self._merge(key, wanted, expected, now, records)
+        elif now and _have_same_content(wanted, now):
             reversal.already_back.append(key)
-        elif not (is_unchanged or _have_same_content(expected, now)):
-            reversal.conflicts[key] = wanted
-        elif now:
-            self._add_update(key, wanted, now)
+        elif now or expected or states.was_created_again(key):
+            reversal.conflicts[key] = Conflict(wanted)
         else:
             self._add_deleted(key, wanted)
 
-    def _add_update(self, key: bytes, wanted: Json, now: Json) -> None:
-        if content.would_set_delete_policy(wanted, now):
-            self._reversal.retained.append(key)
-        if content.would_delete_claims(wanted, now):
-            self._reversal.not_scaled_down.append(key)
-        after = content.content_digest(content.build_request(wanted, now))
-        before = content.content_digest(now)
-        if after != before:
-            self._reversal.updates[key] = Versions(wanted, now, after, before)
+    def _merge(self, key: bytes, wanted: Json, expected: Json, now: Json, records: Sequence[Path]) -> None:
+        states = self._states
+        reversal = self._reversal
+        is_autoscaled = (now["kind"], *parts_of(key)[1:]) in self._autoscaled
+        reverted = content.revert_fields(wanted, expected, now, Circumstances(states.has_end, is_autoscaled, records))
+        conflicts = reverted.conflicts
+        if states.lineage and states.lineage.is_unknown(states.expected.read_stored(key)[0]):
+            conflicts = reverted.changed  # any of these may be older than what the restore has served
+        if conflicts:
+            reversal.conflicts[key] = Conflict(reverted.request, reverted.changed, conflicts)
+            return
+        if reverted.kept:
+            reversal.kept[key] = reverted.kept
+        if reverted.changed:
+            reversal.updates[key] = Versions(wanted, now, reverted.request, reverted.changed)
+        elif not (reverted.kept or _have_same_content(expected, now)):
+            reversal.already_back.append(key)
 
     def _add_deleted(self, key: bytes, wanted: Json) -> None:
-        if kind_of(key) == "persistentvolumes" and field_at(wanted, content.POLICY) == content.DELETE:
+        policy = field_at(wanted, erasure.POLICY)
+        if kind_of(key) == "persistentvolumes" and policy == erasure.DELETE:
             # A restore only forgets a volume. In a working cluster, the disk is deleted with it.
             if not (self._states.is_after_restore or key in self._reversal.named):
                 self._reversal.emptied.append(key)
                 return
-            self._reversal.retained.append(key)
+            self._reversal.kept[key] = [KeptField(erasure.POLICY, note_ids.POLICY_KEPT, erasure.RETAIN, policy)]
         self._reversal.deleted[key] = wanted
+
+    def _needs_evidence(self, key: bytes) -> bool:
+        """Return True for a custom resource, unless the user has named it or its kind."""
+        kind = kind_of(key)
+        named = self._reversal.named
+        if wave_of(kind) is not Wave.CUSTOM or key in named or selection.definition_key(kind) in named:
+            return False
+        return not any(matches(name, key) for name in self._named_groups)
+
+    def _may_be_deployed(self, key: bytes, body: Json) -> bool:
+        return not self._needs_evidence(key) or authorship.was_deployed(body)
+
+    def _was_deleted_with_container(self, key: bytes) -> bool:
+        """Return True if the mistake has also deleted the object's namespace or its definition."""
+        expected = self._states.expected
+        return any(
+            container in self._states.wanted.live
+            and (container not in expected.live or self._is_being_deleted(expected, container))
+            for container in selection.container_keys(key)
+        )
+
+    @cached_property
+    def _autoscaled(self) -> set[tuple[str, str, str]]:
+        """The kind, the namespace and the name of each autoscaler's target."""
+        now = self._states.now
+        targets = set()
+        for key in now.live:
+            if key.startswith(_AUTOSCALERS):
+                target = field_at(selection.read_or_empty(self._read, now, key), ("spec", "scaleTargetRef")) or {}
+                targets.add((target.get("kind", "Deployment"), parts_of(key)[1], target.get("name", "")))
+        return targets
 
     def _find_reason_to_leave_out(self, key: bytes, wanted: Json, now: Json) -> str:
         """Return why a controller or the object's end decides what becomes of it; "" if the revert does."""
@@ -223,6 +320,17 @@ class ReversalFinder:
             metadata = selection.read_or_empty(self._read, index, key)["metadata"]
             self._is_dying[place] = bool(metadata.get("deletionTimestamp"))
         return self._is_dying[place]
+
+
+def _only_later_work(replaced: Json, end_of_mistake: Json, restored: Json) -> Json:
+    """Return the restored object with the changes that were made after the mistake, and with their managers."""
+    wanted = content.overlay_change(end_of_mistake, replaced, restored)
+    wanted["metadata"]["managedFields"] = replaced["metadata"].get("managedFields")
+    return wanted
+
+
+def _owners_of(body: Json) -> set[tuple[str, str]]:
+    return {(owner["kind"], owner["name"]) for owner in field_at(body, ("metadata", "ownerReferences")) or ()}
 
 
 def _have_same_content(first: Json, second: Json) -> bool:

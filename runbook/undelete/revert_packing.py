@@ -14,7 +14,8 @@ from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.encryption import EncryptionKey
 from runbook.etcd_files.objects.index import label
 from runbook.etcd_files.objects.order import wave_of
-from runbook.undelete import content, managers, note_ids, selection
+from runbook.undelete import content, erasure, managers, note_ids, selection
+from runbook.undelete.cluster_objects import Resource
 from runbook.undelete.deletion import capture
 from runbook.undelete.deletion_advice import describe_new_objects
 from runbook.undelete.item import (
@@ -24,29 +25,27 @@ from runbook.undelete.item import (
     count_available,
     digests,
     id_of,
-    last_applied,
     list_briefly,
 )
+from runbook.undelete.kept_fields import describe_kept_fields
+from runbook.undelete.merging import format_path
 from runbook.undelete.packing import ParcelBuilder
 from runbook.undelete.parcel import Packer, ParcelNote
-from runbook.undelete.reversal import Reversal, States, Versions, is_kept_by_cluster
+from runbook.undelete.reversal import Conflict, Reversal, States, Versions, is_kept_by_cluster
 
 
 def build_parcel(
     reversal: Reversal, states: States, read: selection.ReadObject, keys: Sequence[EncryptionKey], *, partial: bool
 ) -> bytes:
     """Return the parcel. The deleted objects are packed as for an undelete. Raises Refused."""
-    builder = ParcelBuilder(read, keys, partial=partial, change_volume=content.retain_volume)
+    builder = ParcelBuilder(read, keys, partial=partial, change_volume=erasure.retain_volume)
     created = _pack_deleted(builder, reversal, states, read)
     for reason, left_out in reversal.left_out.items():
         builder.note_left_out(reason, left_out)
     for key in sorted(reversal.updates, key=lambda key: wave_of(kind_of(key)).place):
         _pack_update(builder.packer, key, reversal.updates[key])
-    for key, wanted in reversal.conflicts.items():
-        item = ParcelItem(id_of(wanted), wanted["apiVersion"], wave_of(kind_of(key)))
-        item.change = CONFLICT
-        item.content = content.content_digest(wanted)
-        builder.packer.add(item, {}, None, {})
+    for key, conflict in reversal.conflicts.items():
+        _pack_conflict(builder.packer, key, conflict)
     builder.packer.add_summary(_summarize(list(reversal.updates), created))
     for note in _find_notes(reversal, states, read):
         builder.packer.add_note(note)
@@ -73,19 +72,33 @@ def _pack_deleted(
 def _pack_update(packer: Packer, key: bytes, versions: Versions) -> None:
     wanted = versions.wanted
     now = versions.now
-    request = content.build_request(wanted, now)
-    item = ParcelItem(id_of(wanted), wanted["apiVersion"], wave_of(kind_of(key)), now["metadata"].get("uid", ""))
+    request = versions.request
+    item = ParcelItem(id_of(wanted), request["apiVersion"], wave_of(kind_of(key)), now["metadata"].get("uid", ""))
     item.change = UPDATE
-    item.content = versions.content
-    item.replaced_content = versions.replaced_content
+    item.paths = list(versions.changed)
+    item.content = content.content_digest(request, versions.changed)
+    item.replaced_content = content.content_digest(now, versions.changed)
     item.available = count_available(item.id.kind, now)
     item.digests = digests({"metadata": wanted["metadata"], "apiVersion": wanted["apiVersion"], "kind": wanted["kind"]})
     item.owners = wanted["metadata"].get("ownerReferences") or []
-    if entries := managers.managers_of(wanted):
-        item.managers = packer.add_managers(entries)
-    if entries := managers.managers_of(now):
-        item.replaced_managers = packer.add_managers(entries)
-    packer.add_update(item, (request, last_applied(wanted)), (content.build_request(now, now), last_applied(now)))
+    if managers.is_pending(request):
+        item.managers = packer.add_managers(managers.managers_of(wanted))
+        item.replaced_managers = packer.add_managers(managers.managers_of(now))
+    packer.add_update(item, (request, _path_of(key, request)), (now, _path_of(key, now)))
+
+
+def _pack_conflict(packer: Packer, key: bytes, conflict: Conflict) -> None:
+    item = ParcelItem(id_of(conflict.request), conflict.request["apiVersion"], wave_of(kind_of(key)))
+    item.change = CONFLICT
+    item.paths = list(conflict.changed)
+    item.content = content.content_digest(conflict.request, conflict.changed)
+    item.conflicting_fields = [format_path(path) for path in conflict.fields]
+    packer.add(item, {}, None, {})
+
+
+def _path_of(key: bytes, body: Json) -> str:
+    _, namespace, name = id_of(body)
+    return Resource(kind_of(key), body["apiVersion"], bool(namespace)).path(namespace, name)
 
 
 def _summarize(updated: Sequence[bytes], created: Sequence[bytes]) -> Json:
@@ -101,17 +114,10 @@ def _summarize(updated: Sequence[bytes], created: Sequence[bytes]) -> Json:
 def _find_notes(reversal: Reversal, states: States, read: selection.ReadObject) -> Iterator[ParcelNote]:
     if names := [label(key) for key in reversal.already_back]:
         yield ParcelNote("already-back", f"these have their earlier content already: {list_briefly(names)}", "", names)
-    if names := [label(key) for key in reversal.retained]:
-        saw = (
-            f"these volumes do not get the reclaim policy Delete back, so that no data is erased: {list_briefly(names)}"
-        )
-        yield ParcelNote("policy-kept", saw, "", names)
-    if names := [label(key) for key in reversal.not_scaled_down]:
-        saw = (
-            "these StatefulSets keep their present number of replicas, because Kubernetes would delete the "
-            f"PersistentVolumeClaims of the surplus pods: {list_briefly(names)}"
-        )
-        yield ParcelNote(note_ids.NOT_SCALED_DOWN, saw, "if you do not need that data, scale them down yourself", names)
+    if names := [label(key) for key in reversal.older]:
+        saw = f"left out, because the restored data is newer than the replaced data here: {list_briefly(names)}"
+        yield ParcelNote("older", saw, "", names)
+    yield from describe_kept_fields(reversal.kept)
     if names := [label(key) for key in reversal.emptied]:
         saw = f"these deleted volumes had the reclaim policy Delete, and do not come back: {list_briefly(names)}"
         yield ParcelNote("volumes-left-out", saw, "if their disks still exist, name the volumes too", names)

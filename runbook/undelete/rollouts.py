@@ -69,7 +69,7 @@ class Rollouts:
                 self._limited[namespace] = max(self._limited[namespace], _limits_since(body))
                 limit_ranges.append((key, namespace, body))
             elif kind == "persistentvolumeclaims":
-                sizes[namespace][key] = _parse_quantity(field_at(body, ("spec", "resources", "requests", "storage")))
+                sizes[namespace][key] = parse_quantity(field_at(body, ("spec", "resources", "requests", "storage")))
             elif kind in WORKLOADS and meta.get("uid") and field_at(body, ("spec", "replicas")) != 0:
                 meta.pop("managedFields", None)
                 workloads.append((kind, body))
@@ -196,13 +196,13 @@ def _limits_since(limit_range: Json) -> str:
 
 def _refuses(limit_range: Json, size: float) -> bool:
     for limit in field_at(limit_range, ("spec", "limits")) or ():
-        minimum, maximum = (_parse_quantity(field_at(limit, (side, "storage"))) for side in ("min", "max"))
+        minimum, maximum = (parse_quantity(field_at(limit, (side, "storage"))) for side in ("min", "max"))
         if limit.get("type") == "PersistentVolumeClaim" and (size < minimum or 0 < maximum < size):
             return True
     return False
 
 
-def _parse_quantity(quantity: object) -> float:
+def parse_quantity(quantity: object) -> float:
     """Return the value of one of Kubernetes' quantities; 0 if it is none."""
     match = re.fullmatch(r"(\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)([mkKMGTPE]?)(i?)", str(quantity))
     if not match:

@@ -10,10 +10,11 @@ from runbook.base.untrusted import ParseError
 from runbook.etcd_files.objects.controlled import is_made_by
 from runbook.undelete import deletion_advice
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
+from runbook.undelete.erasure import RETAIN, is_erasing
 from runbook.undelete.item import LEASE, NAMESPACE, SERVICE, SERVICE_ACCOUNT, VOLUME, ObjectId, list_briefly
 from runbook.undelete.managers import is_edited_by_others
 from runbook.undelete.parcel import compact_json
-from runbook.undelete.volumes import POLICY, RETAIN
+from runbook.undelete.volumes import POLICY
 from runbook.undelete.work import ScriptChange
 
 _HARMLESS_FINALIZERS = (
@@ -149,7 +150,7 @@ def _is_lost(volume: LiveObject, doomed: dict[str, LiveObject]) -> bool:
     loses_claim = volume.get("spec.claimRef.uid") in doomed
     if volume.uid in doomed and volume.get("status.phase") == "Bound" and not loses_claim:
         return True
-    return (loses_claim or volume.uid in doomed) and volume.get(POLICY) not in (None, RETAIN)
+    return (loses_claim or volume.uid in doomed) and is_erasing(volume.get(POLICY))
 
 
 def _is_derived(view: ClusterObjects, live: LiveObject, doomed: dict[str, LiveObject]) -> bool:

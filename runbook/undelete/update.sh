@@ -1,8 +1,9 @@
 # Replaces Kubernetes objects wave by wave, each only if nobody has written it since its request was made.
 #
 # Arguments: the run's directory, the tag `revert` or `put-back`, the list of work or "" for the requests in objects.gz,
-# and kubectl with its flags. A line has the tag, an object's word, its wave and its request. A refusal is no failure
-# here, because the next look at the objects shows what is left.
+# and kubectl with its flags. A line is as in objects.gz; see parcel.py. A refusal is no failure here, because the next
+# look at the objects shows what is left.
+# shellcheck disable=SC2016 # the dollar signs are awk's
 : from update_records.sh records
 : from must.sh must
 
@@ -12,18 +13,19 @@ list=$3
 shift 3
 cd "$run_dir" || exit
 umask 077
+tab=$(printf '\t')
 printed='jsonpath={.kind}/{.metadata.namespace}/{.metadata.name}/{.metadata.uid}{"\t"}'
 # The lists have the content of Secrets.
 trap 'rm -f -- update.open update.wave "$list"' EXIT
 count_lanes() {
-  lanes=$(($(must wc -l <update.wave) / 100 + 1))
+  lanes=$(($(must wc -l <update.wave) / share + 1))
   [ "$lanes" -le 8 ] || lanes=8
 }
 in_lane() { awk -v lane="$lane" -v lanes="$lanes" 'NR % lanes == lane' update.wave; }
 # kubectl sends one request at a time, so up to eight of them run.
 send() {
-  record=$1
-  shift
+  record=$1 share=$2
+  shift 2
   [ -s update.wave ] || return 0
   count_lanes
   lane=0
@@ -35,21 +37,31 @@ send() {
   wait
   sync -d -- . || exit
 }
+# Only with --raw does kubectl send the last applied configuration as it is, but that takes one kubectl for each object.
+# shellcheck disable=SC2317,SC2329 # send calls it
+replace_each() {
+  while IFS=$tab read -r word path request; do
+    answer=$(printf '%s' "$request" | "$@" --raw "$path?fieldManager=runbook") || continue
+    printf '%s\t%s\tend\tinside\n' "$word" "$(printf '%s' "$answer" | tr -d '\n\t')"
+  done
+}
 : >update.refusals
 records "$tag" | must cut -f 1 >update.done
 if [ -n "$list" ]; then must cat -- "$list"; else must gzip -dc objects.gz; fi | awk -F '\t' -v tag="$tag" '
   BEGIN { while ((getline <"update.done") > 0) done[$1] }
-  $1 == tag && !($2 in done) { print $3 FS $4 }' >update.open || exit
+  $1 == tag && !($2 in done) { print $3 FS $5 FS $2 FS $6 FS $4 }' >update.open || exit
 for wave in $(must cut -f 1 update.open | must uniq); do
-  awk -F '\t' -v wave="$wave" '$1 == wave { print $2 }' update.open >update.wave || exit
-  send "$tag" "$@" replace --validate=false --field-manager=runbook -o "$printed"'{@}{"\tend\n"}'
+  awk -F '\t' -v wave="$wave" '$1 == wave && $2 != "inside" { print $5 }' update.open >update.wave || exit
+  send "$tag" 100 "$@" replace --validate=false --field-manager=runbook -o "$printed"'{@}{"\tend\n"}'
+  awk -F '\t' -v wave="$wave" '$1 == wave && $2 == "inside" { print $3 FS $4 FS $5 }' update.open >update.wave || exit
+  send "$tag" 2 replace_each "$@" replace
 done
 # `replace` cannot set kubectl's last applied configuration, without which the next `apply` would remove no field.
 if [ -z "$list" ] || [ -s "$list" ] || [ "$tag" = put-back ]; then
-  records "$tag" | must cut -f 1 >update.done
+  records "$tag" | must awk -F '\t' '$3 != "inside" { print $1 }' >update.done
   records "$tag-applied" | must cut -f 1 >update.applied
   must gzip -dc objects.gz | awk -F '\t' -v tag="$tag" '
     BEGIN { while ((getline <"update.done") > 0) open[$1]; while ((getline <"update.applied") > 0) delete open[$1] }
-    $1 == tag && ($2 in open) && $5 != "" { print $5 }' >update.wave || exit
-  send "$tag-applied" "$@" apply set-last-applied --create-annotation -o "$printed"'{"\tend\n"}'
+    $1 == tag && ($2 in open) && $5 != "" && $5 != "inside" { print $5 }' >update.wave || exit
+  send "$tag-applied" 100 "$@" apply set-last-applied --create-annotation -o "$printed"'{"\tend\n"}'
 fi

@@ -6,13 +6,16 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
+from functools import cached_property
+from typing import NamedTuple
 
 from runbook.base.untrusted import ParseError
+from runbook.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.undelete import managers
-from runbook.undelete.content import build_request, content_digest
-from runbook.undelete.item import ObjectId, id_of, list_briefly
-from runbook.undelete.parcel import PUT_BACK, REVERT, compact_json
+from runbook.undelete.content import Reverted, overlay_change, revert_fields
+from runbook.undelete.item import ObjectId, id_of, last_applied, list_briefly, with_last_applied
+from runbook.undelete.parcel import INSIDE, NEXT_PAGE, PUT_BACK, REVERT, compact_json
 
 
 class UpdateState(Enum):
@@ -21,7 +24,14 @@ class UpdateState(Enum):
     DONE = auto()
     PENDING = auto()
     CONFLICT = auto()
-    """Somebody else has changed or deleted it."""
+    """Somebody else has deleted it, or has changed one of the fields."""
+
+
+class _Line(NamedTuple):
+    """The last two columns of a version's line in the parcel. A parcel of 0.10.0 has no ``path``."""
+
+    applied: str = ""
+    path: str = ""
 
 
 @dataclass
@@ -36,39 +46,64 @@ class Update:
     written: Json = field(default_factory=dict, repr=False)
     """What the API server has made of the request; {} if there is no record of that."""
     live: Json = field(default_factory=dict, repr=False)
+    lines: dict[str, _Line] = field(default_factory=dict, repr=False)
 
     @property
     def id(self) -> ObjectId:
         """The object's identity."""
         return id_of(self.request)
 
+    @cached_property
+    def renewal(self) -> Reverted:
+        """The update, merged with the live object, which must exist."""
+        return revert_fields(self.request, self.replaced, self._with_annotation(self.live))
+
+    @cached_property
+    def undo(self) -> Reverted:
+        """The undo, merged with the live object, which must exist.
+
+        A webhook may have changed the request, and the request may have been merged with later work. So the undo takes
+        back what was really written, but only in the fields of the revert.
+        """
+        written = self._with_annotation(self.written or self.request)
+        before = overlay_change(self.request, self.replaced, written)
+        return revert_fields(before, written, self._with_annotation(self.live))
+
     def find_state(self) -> UpdateState:
         """Return the state of an update that has no record yet."""
-        if self._has_content_of(self.request):
+        if self.live and not self.renewal.changed:
             # A crash of the host has cost the record, which the same request writes again.
             return UpdateState.PENDING if self._is_unrecorded else UpdateState.DONE
-        return UpdateState.PENDING if self._is_same_as(self.replaced) else UpdateState.CONFLICT
+        return UpdateState.PENDING if self._is_same_object and not self.renewal.conflicts else UpdateState.CONFLICT
 
     def find_undo_state(self) -> UpdateState:
         """Return the state of an undo that has no record yet."""
-        if not (self.written or self._is_unrecorded) or self._has_content_of(self.replaced):
+        if not (self.written or self._is_unrecorded):
             return UpdateState.DONE
-        is_as_written = self._is_same_as(self.written or self.request) or self._is_same_as(self.request)
-        return UpdateState.PENDING if is_as_written else UpdateState.CONFLICT
+        if self.live and not self.undo.changed:
+            has_lost_annotation = self._lacks_annotation(self.live) and field_at(self.undo.request, LAST_APPLIED)
+            return UpdateState.PENDING if has_lost_annotation and self._is_same_object else UpdateState.DONE
+        return UpdateState.PENDING if self._is_same_object and not self.undo.conflicts else UpdateState.CONFLICT
 
     @property
     def _is_unrecorded(self) -> bool:
-        return self._is_same_as(self.request) and managers.is_pending(self.live)
+        return self._is_same_object and managers.is_pending(self.live) and not self.renewal.changed
 
-    def _has_content_of(self, version: Json) -> bool:
-        return bool(self.live) and content_digest(build_request(version, self.live)) == content_digest(self.live)
-
-    def _is_same_as(self, version: Json) -> bool:
-        """Return True if the object is still this version, apart from what the cluster writes by itself."""
+    @property
+    def _is_same_object(self) -> bool:
         metadata = self.live.get("metadata")
-        if not metadata or metadata.get("deletionTimestamp") or metadata.get("uid") != version["metadata"].get("uid"):
+        if not metadata or metadata.get("deletionTimestamp"):
             return False
-        return content_digest(self.live) == content_digest(version)
+        return bool(metadata.get("uid") == self.replaced["metadata"].get("uid"))
+
+    def _with_annotation(self, body: Json) -> Json:
+        """Add kubectl's last applied configuration to an object that is still waiting for it."""
+        is_waiting = self._lacks_annotation(body) or (body is self.written and not field_at(body, LAST_APPLIED))
+        return with_last_applied(body, field_at(self.request, LAST_APPLIED)) if is_waiting else body
+
+    @staticmethod
+    def _lacks_annotation(body: Json) -> bool:
+        return managers.is_pending(body) and not field_at(body, LAST_APPLIED)
 
 
 def parse_updates(lines: Iterable[str]) -> list[Update]:
@@ -78,16 +113,14 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
     live: dict[ObjectId, Json] = {}
     try:
         for line in filter(None, lines):
-            tag, *fields = line.split("\t")
-            if tag == REVERT:
-                updates[fields[0]] = Update(fields[0], fields[1], json.loads(fields[2]))
-            elif tag == PUT_BACK:
-                updates[fields[0]].replaced = json.loads(fields[2])
+            tag, *fields = line.rstrip("\n").split("\t")
+            if tag in (REVERT, PUT_BACK):
+                _parse_version(updates, tag, *fields)
             elif tag == "written":
                 written[fields[0]] = json.loads(fields[1])
             elif tag == "live":
                 live |= parse_live_objects(fields[0])
-            else:
+            elif tag != NEXT_PAGE:
                 raise ValueError
     except ValueError, LookupError, TypeError, AttributeError:
         raise ParseError("the list of objects is cut off, or not what kubectl prints") from None
@@ -95,6 +128,18 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
         update.written = written.get(update.word, {})
         update.live = live.get(update.id, {})
     return list(updates.values())
+
+
+def _parse_version(updates: dict[str, Update], tag: str, word: str, wave: str, text: str, *columns: str) -> None:
+    line = _Line(*columns)
+    body = json.loads(text)
+    if line.applied not in ("", INSIDE):
+        body = with_last_applied(body, f"{line.applied}\n")
+    if tag == REVERT:
+        updates[word] = Update(word, wave, body)
+    else:
+        updates[word].replaced = body
+    updates[word].lines[tag] = line
 
 
 def parse_live_objects(text: str) -> Mapping[ObjectId, Json]:
@@ -105,15 +150,15 @@ def parse_live_objects(text: str) -> Mapping[ObjectId, Json]:
 
 
 def format_work(look: str) -> str:
-    """Return the list for ``update.sh``, with a new request for each object whose content nobody has changed."""
+    """Return the list for ``update.sh``, with a new request for each object that is no conflict."""
     pending = [update for update in parse_updates(look.split("\n")) if update.find_state() is UpdateState.PENDING]
-    return "".join(_format_line(REVERT, update, update.request) for update in pending)
+    return "".join(_format_line(REVERT, update, update.renewal.request) for update in pending)
 
 
 def format_undo_work(look: str) -> str:
-    """Return the list that puts the replaced versions back."""
+    """Return the list that puts the replaced values back."""
     pending = select_for_undo(parse_updates(look.split("\n")), UpdateState.PENDING)
-    return "".join(_format_line(PUT_BACK, update, update.replaced) for update in pending)
+    return "".join(_format_line(PUT_BACK, update, update.undo.request) for update in pending)
 
 
 def format_left_alone(look: str) -> str:
@@ -127,5 +172,13 @@ def select_for_undo(updates: Iterable[Update], state: UpdateState) -> Iterator[U
     return (update for update in updates if update.find_undo_state() is state)
 
 
-def _format_line(tag: str, update: Update, version: Json) -> str:
-    return f"{tag}\t{update.word}\t{update.wave}\t{compact_json(build_request(version, update.live))}\n"
+def _format_line(tag: str, update: Update, request: Json) -> str:
+    """Return a line for ``update.sh``. That script takes the last applied configuration from the parcel, if it can."""
+    applied, path = update.lines.get(tag, _Line())
+    if field_at(request, LAST_APPLIED):
+        is_in_parcel = applied not in ("", INSIDE) and json.loads(applied) == last_applied(request)
+    else:
+        is_in_parcel = applied in ("", INSIDE)
+    if is_in_parcel or not path:
+        return f"{tag}\t{update.word}\t{update.wave}\t{compact_json(with_last_applied(request, None))}\n"
+    return f"{tag}\t{update.word}\t{update.wave}\t{compact_json(request)}\t{INSIDE}\t{path}\n"

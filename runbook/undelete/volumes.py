@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from enum import Enum, auto
 
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
+from runbook.undelete.erasure import DELETE, is_erasing
 from runbook.undelete.item import CLAIM, VOLUME, ObjectId, ParcelItem
 
 POLICY = "spec.persistentVolumeReclaimPolicy"
-RETAIN = "Retain"
 
 
 class VolumeFate(Enum):
@@ -48,7 +48,7 @@ def fates(view: ClusterObjects) -> Iterator[tuple[ParcelItem, VolumeFate]]:
         elif volume_of(item) in view.live:
             yield item, VolumeFate.DYING
         else:
-            yield item, VolumeFate.DELETED if item.reclaim_policy == "Delete" else VolumeFate.FORGOTTEN
+            yield item, VolumeFate.DELETED if item.reclaim_policy == DELETE else VolumeFate.FORGOTTEN
 
 
 def _fate_of_existing(item: ParcelItem, volume: LiveObject, claim: LiveObject | None) -> VolumeFate:
@@ -74,9 +74,7 @@ def find_endangered(view: ClusterObjects) -> list[LiveObject]:
         elif item.id.kind == VOLUME and item.id in view.live and not view.find_lasting(item.id):
             endangered[item.id] = view.live[item.id]
     return [
-        volume
-        for volume in endangered.values()
-        if volume.get(POLICY) not in (None, RETAIN) and volume.get("spec.claimRef.uid")
+        volume for volume in endangered.values() if is_erasing(volume.get(POLICY)) and volume.get("spec.claimRef.uid")
     ]
 
 
@@ -110,4 +108,4 @@ def describe_held_volumes(view: ClusterObjects, kubeconfig: str) -> str:
 def find_emptied(view: ClusterObjects) -> list[ObjectId]:
     """Return the volumes that come back as objects, although their policy may have deleted their data."""
     gone = (item for item in view.items if item.id.kind == VOLUME and item.id not in view.live)
-    return [item.id for item in gone if item.reclaim_policy == "Delete"]
+    return [item.id for item in gone if item.reclaim_policy == DELETE]

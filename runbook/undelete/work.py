@@ -12,7 +12,7 @@ from typing import NamedTuple
 from runbook.etcd_files.objects.controlled import has_ended
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.order import Wave
-from runbook.undelete import volumes
+from runbook.undelete import erasure, volumes
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.item import (
     API_SERVICE,
@@ -76,7 +76,7 @@ def change(verb: str, argument: str, objects: Sequence[LiveObject]) -> ScriptCha
 def retain_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
     """Yield the change that keeps the volumes' data."""
     if released := volumes.find_endangered(view):
-        yield _patch(released, {"spec": {"persistentVolumeReclaimPolicy": volumes.RETAIN}})
+        yield _patch(released, {"spec": {"persistentVolumeReclaimPolicy": erasure.RETAIN}})
 
 
 def free_changes(view: ClusterObjects) -> Iterator[ScriptChange]:

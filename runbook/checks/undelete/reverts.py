@@ -218,7 +218,7 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
 
 
 def _find_outcome(item: ParcelItem, live: Json, *, is_written: bool) -> _Outcome:
-    content = content_digest(live) if live else ""
+    content = content_digest(live, item.paths) if live else ""
     if content == item.content:
         return _Outcome.UNMANAGED if item.managers and managers.is_pending(live) else _Outcome.REVERTED
     if item.change == CONFLICT:

@@ -1,32 +1,37 @@
-"""Read the states that a revert compares, and save its parcel, because etcd's next compaction drops those states."""
+"""Read the states that a revert compares, from its sources or from a saved copy, and build its parcel."""
 
 from __future__ import annotations
 
 import contextlib
-import hashlib
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 
-from runbook.base.errors import NextStep, NoSuchState, Refused, UsageError
-from runbook.base.state_directory import DELETIONS_DAYS
+from runbook.base import typed_command
+from runbook.base.errors import NextStep, NoSuchState, Refused, RepeatCommand, UsageError
 from runbook.base.text import listed, utc
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import KUBE_SYSTEM
-from runbook.etcd_files.objects.index import Index, WantedKeys
+from runbook.etcd_files.format.object_names import kind_of, parts_of
+from runbook.etcd_files.objects.decoding import decode
+from runbook.etcd_files.objects.index import Index, WantedKeys, label
 from runbook.etcd_files.objects.lookup import resolve_names
 from runbook.members.recovery.rebuild import refusing_damage
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.recovery_url import MEMBERS_URL, parse_recovery, with_until
-from runbook.model.repairs import Revert
 from runbook.model.times import parse_time
 from runbook.operate.undelete.deletion_sources import OWN_HISTORY, DeletionSources
-from runbook.undelete import cluster_objects, note_ids, parcel, revert_packing, selection
+from runbook.operate.undelete.saved_reverts import RecordingReader, SavedReverts, build_copy
+from runbook.undelete import cluster_objects, managers, migrations, note_ids, parcel, revert_packing, selection
 from runbook.undelete.deletion_advice import describe_new_objects
 from runbook.undelete.history import DeletionHistory
-from runbook.undelete.kept_copy import REVERT_SUFFIX, KeptCopy
+from runbook.undelete.item import list_briefly
+from runbook.undelete.kept_copy import KeptCopy
+from runbook.undelete.lost_work import find_lineage
 from runbook.undelete.parcel import ParcelNote
 from runbook.undelete.reversal import Reversal, ReversalFinder, States
+from runbook.undelete.revert_copy import EXPECTED, UNWANTED, WANTED, RevertCopy
 
 
 @dataclass(frozen=True)
@@ -36,26 +41,16 @@ class _State:
     source: str
 
 
-def find_saved_copies(plan_name: str, entries: Sequence[Revert]) -> list[KeptCopy]:
-    """Return what earlier commands have saved for the same objects and moments."""
-    return KeptCopy.list_reverts(_name_copy(plan_name, entries))
-
-
-def _name_copy(plan_name: str, entries: Sequence[Revert]) -> str:
-    selected = sorted((entry.target, entry.source, entry.through, entry.restored) for entry in entries)
-    return f"{plan_name}-{hashlib.sha256(repr(selected).encode()).hexdigest()[:8]}"
-
-
 class RevertReader:
     """``secret`` opens this cluster's copies. Unless ``save_copies`` is set, nothing is written."""
 
     def __init__(self, sources: DeletionSources, secret: bytes, *, save_copies: bool) -> None:
         self._sources = sources
-        self._secret = secret
         self._save_copies = save_copies
         self._entries = cluster_objects.revert_entries(sources.plan)
         self._entry = self._entries[0]
         """All entries have the same sources and moments."""
+        self._saved = SavedReverts(sources.plan, self._entries, secret)
 
     def build_parcel(self, approved_copies: Mapping[str, KeptCopy] | None) -> bytes:
         """Return the parcel. Raises Refused and UsageError.
@@ -64,20 +59,72 @@ class RevertReader:
         which was made after the question.
         """
         if approved_copies is not None:
-            return self._read_copy(approved_copies.get(self._entry.target))
-        if named_copy := KeptCopy.from_source(self._entry.source):
-            packed = self._read_copy(named_copy)
-            saw = f"the objects were selected by an earlier command, at {utc(named_copy.saved_at)}"
-            do = "an object that has changed since then is left alone"
-            return parcel.with_notes(packed, [ParcelNote("kept", saw, do)])
+            return self._read_copy(approved_copies.get(self._entry.target)).parcel
+        with refusing_damage():
+            if named_copy := KeptCopy.from_source(self._entry.source):
+                return self._select_from_copy(named_copy, self._read_copy(named_copy))
+            try:
+                states, notes = self._open_states()
+            except NoSuchState:
+                if found := next(self._saved.find(), None):
+                    return self._select_from_copy(*found)
+                raise
+            return self._select(states, notes, self._entry.through)
+
+    def _select(self, states: States, notes: list[ParcelNote], through: str, *, is_whole: bool = True) -> bytes:
+        """Return the parcel, and save it. Unless ``is_whole`` is set, the states may lack objects of the entries."""
         is_partial = cluster_objects.is_partial(self._sources.plan)
         read = self._sources.reader.object
-        with refusing_damage():
-            states, notes = self._open_states()
-            reversal = ReversalFinder(states, read, partial=is_partial).find(self._resolve_names(states))
-            self._require_selection(reversal, states)
-            packed = revert_packing.build_parcel(reversal, states, read, self._sources.keys, partial=is_partial)
-        return self._save(packed, notes)
+        reversal = ReversalFinder(states, read, partial=is_partial).find(self._resolve_names(states))
+        self._require_selection(reversal, states)
+        recorded = RecordingReader(read)
+        packed = revert_packing.build_parcel(reversal, states, recorded, self._sources.keys, partial=is_partial)
+
+        saved = build_copy(packed, reversal, states, read, recorded.keys)
+        saved.targets = [entry.target for entry in self._entries if is_whole]
+        saved.through = through
+        saved.notes = [asdict(note) for note in notes]
+        copy = self._saved.choose_file(saved)
+        notes[0].copies.append(str(copy.path))
+        saved.parcel = parcel.with_notes(packed, [*notes, *self._describe_unattributed(reversal)])
+        if self._save_copies and self._saved.secret:
+            self._saved.write(copy, saved, self._sources.stream)
+        return saved.parcel
+
+    def _select_from_copy(self, copy: KeptCopy, saved: RevertCopy) -> bytes:
+        """Merge the saved states with the present. Only an object's own name overwrites a conflict."""
+        entry = self._entry
+        names = [parse_object(each.target) for each in self._entries]
+        saw = f"the earlier state is from the copy that a command has saved at {utc(copy.saved_at)}"
+        if not saved.notes and migrations.selects_whole_parcel(names, saved):
+            return parcel.with_notes(saved.parcel, [ParcelNote("kept", saw)])
+        if saved.notes and entry.through not in ("", saved.through):
+            message = f"{copy.path} does not have the state at {entry.through}, so leave --through out"
+            raise Refused(message, reference="undelete-copy")
+
+        indexes = {name: state.index(self._sources.keys) for name, state in saved.states.items()}
+        own_history = self._sources.open_history(MEMBERS_URL, entry)
+        now = own_history.index(0)
+        overwrites = not (entry.through or saved.lineage) and all(map(saved.has_object, names))
+        expected = now if overwrites else indexes.get(EXPECTED, now)
+        states = States(
+            indexes[WANTED],
+            expected,
+            now,
+            indexes.get(UNWANTED),
+            has_job_ended=lambda key: key in saved.ended_jobs or own_history.has_job_ended(key),
+            was_created_again=lambda key: (
+                (key in saved.created_again and not overwrites) or _was_created_again(key, own_history, expected)
+            ),
+            lineage=saved.lineage,
+            within=saved.keys,
+        )
+        notes = [ParcelNote(**note) for note in saved.notes if note["id"] != "kept"]
+        source = notes.pop(0).saw if notes else f"the objects in {copy.path}"
+        is_whole = all(map(saved.covers, names))
+        do = "" if is_whole else "check the list, because the copy has only the objects which that command selected"
+        notes = [ParcelNote(note_ids.SOURCE, source, names=[entry.target]), *notes, ParcelNote("kept", saw, do)]
+        return self._select(states, notes, "" if overwrites else saved.through, is_whole=is_whole)
 
     def _open_states(self) -> tuple[States, list[ParcelNote]]:
         entry = self._entry
@@ -115,7 +162,8 @@ class RevertReader:
             now.index,
             unwanted.index if unwanted else None,
             has_job_ended=lambda key: any(state.history.has_job_ended(key) for state in (now, expected)),
-            is_after_restore=bool(entry.restored),
+            was_created_again=lambda key: _was_created_again(key, own_history, expected.index),
+            lineage=find_lineage(wanted.index, expected.index) if entry.restored else None,
         )
         return states, list({note.saw: note for note in notes}.values())
 
@@ -141,7 +189,7 @@ class RevertReader:
             moment = parse_time(through)
             is_past = moment <= datetime.now(UTC)
             if is_past and 0 < later.history.last_renewal() <= moment.timestamp():
-                return later  # no Lease has been renewed since
+                return replace(later, index=later.history.index(0))  # no Lease has been renewed since
         return self._open_state(with_until(self._entry.source, through), later.history, rounds_up=True)
 
     def _require_order(self, first: int, last: int) -> None:
@@ -187,34 +235,42 @@ class RevertReader:
             error.message += f"; {note.saw}"
             if note.command:
                 error.next = (NextStep(note.command, note.do),)
+        for note in self._describe_unattributed(reversal):
+            error.message += f"; {note.saw}"
         raise error
 
-    def _read_copy(self, copy: KeptCopy | None) -> bytes:
-        if not (copy and copy.is_of_revert and (packed := copy.read(self._secret))):
+    def _describe_unattributed(self, reversal: Reversal) -> Iterator[ParcelNote]:
+        """Yield the note that counts the custom resources which are left out, if there are any."""
+        keys = reversal.unattributed
+        if not keys:
+            return
+        counts = Counter(map(kind_of, keys))
+        saw = (
+            "left out, because no known deployment tool has written them, so they may be a controller's records: "
+            f"{list_briefly(f'{count} {kind}' for kind, count in counts.most_common())}"
+        )
+        names = sorted(counts)
+        if not any(entry.selects_everything for entry in self._entries):
+            places = {parts_of(key)[:2] for key in keys}
+            names = sorted(f"{kind} -n {namespace}" if namespace else kind for kind, namespace in places)
+        if typed_command.current().takes("--through"):
+            saw += f"; to revert them as well, type `{RepeatCommand.changing({'NAMES': names}).command}`"
+        else:
+            saw += f"; to revert them as well, add a `revert` entry for each of these: {listed(names)}"
+        yield ParcelNote(note_ids.UNATTRIBUTED, saw, names=[label(key) for key in keys])
+
+    def _read_copy(self, copy: KeptCopy | None) -> RevertCopy:
+        if not (copy and (saved := copy.open_revert(self._saved.secret))):
             name = copy.path if copy else "the saved selection"
             raise Refused(f"{name} is gone, or is not the copy of a revert in this cluster", reference="undelete-copy")
-        return packed
+        return saved
 
-    def _save(self, packed: bytes, notes: Sequence[ParcelNote]) -> bytes:
-        """Return the parcel with its notes, and keep it in the place of earlier copies of the same selection."""
-        plan = self._sources.plan
-        version = hashlib.sha256(packed).hexdigest()[:8]
-        copy = KeptCopy.with_name(f"{_name_copy(plan.name, self._entries)}-{version}{REVERT_SUFFIX}")
-        notes[0].copies.append(str(copy.path))
-        packed = parcel.with_notes(packed, notes)
-        if not (self._save_copies and self._secret):
-            return packed
-        try:
-            for earlier in find_saved_copies(plan.name, self._entries):
-                earlier.remove()
-            copy.write(packed, self._secret)
-        except OSError as error:
-            print(f"warning: the selection is not saved: {copy.path}: {error.strerror}", file=self._sources.stream)
-            return packed
-        with copy.recording() as record:
-            record.plan = str(plan.file.absolute())
-            record.owed = []
-            record.holds = []
-        saved = f"The selected objects are saved for {DELETIONS_DAYS} days, encrypted, in\n  {copy.path}"
-        print(saved, file=self._sources.stream)
-        return packed
+
+def _was_created_again(key: bytes, history: DeletionHistory, expected: Index) -> bool:
+    """Return True if somebody has created an object since the mistake. A run that was rolled back does not count."""
+    for value in history.list_creations_after(key, expected.revision, exists=key in expected.live):
+        with contextlib.suppress(Refused):
+            if managers.is_pending(decode(value).body):
+                continue
+        return True
+    return False

@@ -13,7 +13,6 @@ from runbook.base.text import visible
 from runbook.model.plan import Plan, Snapshot
 from runbook.model.repairs import Revert
 from runbook.operate.undelete import backup_search, revert_sources
-from runbook.operate.undelete.earlier_states import find_saved_copies
 from runbook.operate.undelete.revert_sources import RevertSource
 from runbook.survey.facts import HostFacts
 
@@ -40,19 +39,19 @@ class RevertSearch:
 
     def list_for_moment(self, to: str, named_source: str) -> Iterator[RevertSource]:
         """Yield the sources for ``--to``. The backups on the hosts are opened only if no other source will do."""
-        yield from self._with_saved_copies(revert_sources.list_for_moment(to, named_source, self.backups))
+        yield from revert_sources.list_for_moment(to, named_source, self.backups)
         if named_source:
             return
         for gap in self.search_gaps:
             print(visible(f"warning: {gap}"), file=self.stream)
         search = partial(backup_search.find_moment_on_hosts, self._hosts_plan, to, self.hosts, self.stream)
         if source := run_in_thread(search).result():
-            yield from self._with_saved_copies([RevertSource(source)])
+            yield RevertSource(source)
 
     def list_for_run(self, run_id: str) -> Iterator[RevertSource]:
         """Return the sources for ``--run``. Raises Refused."""
         search = partial(revert_sources.list_for_run, run_id, self._hosts_plan, self.backups)
-        return self._with_saved_copies(run_in_thread(search).result())
+        return iter(run_in_thread(search).result())
 
     def try_each(
         self, sources: Iterator[RevertSource], use: Callable[[Sequence[Revert]], None], way_out: NextStep
@@ -82,10 +81,3 @@ class RevertSearch:
 
     def _entries_for(self, source: RevertSource) -> list[Revert]:
         return [replace(entry, source=source.earlier, restored=source.restored) for entry in self.entries]
-
-    def _with_saved_copies(self, sources: Sequence[RevertSource]) -> Iterator[RevertSource]:
-        """Yield the sources, and then what an earlier command has saved while a source still had the moments."""
-        yield from sources
-        for source in sources:
-            for copy in find_saved_copies(self._hosts_plan.name, self._entries_for(source)):
-                yield source._replace(earlier=copy.path.as_uri())

@@ -52,10 +52,10 @@ from runbook.runs.run_history import RunHistory
 from runbook.undelete.note_ids import (
     DELETED_TWICE,
     GITOPS,
+    KEPT_VALUES,
     LEFT_ALONE_FILE,
     MEANWHILE,
     MISTAKE_RETURNS,
-    NOT_SCALED_DOWN,
     OTHER_CLUSTER,
 )
 from runbook.view.preview.changed_objects import describe_namespaces
@@ -76,7 +76,7 @@ CHECKS_SETTLED_BY_RESTORE = {
 INDENT = 15
 """Of the text at the end of a command; the indent is that of ``What it means:``."""
 UNDELETE_ENDED = (RunStatus.COMPLETE, RunStatus.UNVERIFIED)
-_DOUBTS = (OTHER_CLUSTER, DELETED_TWICE, MEANWHILE, MISTAKE_RETURNS, GITOPS, NOT_SCALED_DOWN)
+_DOUBTS = (OTHER_CLUSTER, DELETED_TWICE, MEANWHILE, MISTAKE_RETURNS, GITOPS, *KEPT_VALUES)
 
 
 def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, str]]:

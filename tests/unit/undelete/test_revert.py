@@ -320,7 +320,6 @@ def test_a_request_keeps_what_the_cluster_has_written_and_drops_what_the_mistake
         "metadata": {
             **live["metadata"],
             "annotations": {"endpoints.kubernetes.io/over-capacity": "warning"},
-            "finalizers": ["service.kubernetes.io/load-balancer-cleanup"],
         },
         "spec": {"clusterIP": "10.0.0.2"},
     }
