@@ -1,4 +1,4 @@
-"""Read what the choice of edits needs, and make that choice. The dry run and the run both do it here."""
+"""Read what the choice of edits needs, and make that choice. Every dry run, restore and rollback does it here."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from typing import IO
 from runbook.base.errors import Refused
 from runbook.checks.facts.host import bundled_control_plane
 from runbook.comparison.protection.choice import choose_edits, list_candidates
-from runbook.comparison.protection.stored_objects import NAMESPACES, RestoredObjects, StoredObject
+from runbook.comparison.protection.stored_objects import NAMESPACES, EarlierData, RestoredObjects, StoredObject
 from runbook.comparison.protection.transactions import PackedEdits, pack_edits
 from runbook.etcd_files.format.protobuf import parse_uid_and_creation
 from runbook.etcd_files.objects.encryption import EncryptionKey
 from runbook.members.recovery.rebuild import open_database, refusing_damage
-from runbook.members.replaced_objects import ReplacedObjects, read_replaced_objects
+from runbook.members.replaced_objects import ReplacedObjects, read_earlier_objects, read_replaced_objects
 from runbook.model.edits import ChosenEdits
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
@@ -30,8 +30,8 @@ def choose_edits_for(snapshot: IO[bytes], plan: Plan, inputs: RunInputs, hosts: 
         with refusing_damage():
             restored = RestoredObjects(open_database(snapshot), partial(_read_keys, plan, inputs))
             candidates = list_candidates(restored)
-            replaced = _read_replaced(restored, candidates, plan, inputs, hosts)
-            planned, doubts = choose_edits(restored, candidates, replaced.values if replaced else None)
+            replaced, earlier = _read_evidence(restored, candidates, plan, inputs, hosts)
+            planned, doubts = choose_edits(restored, candidates, replaced.values if replaced else None, earlier)
     except Refused as error:
         return PackedEdits(ChosenEdits(failure=error.message))
     return pack_edits(planned, ChosenEdits(doubts=tuple(doubts), compared_with=replaced.member if replaced else ""))
@@ -44,17 +44,24 @@ def _read_keys(plan: Plan, inputs: RunInputs) -> Sequence[EncryptionKey]:
     return fit.encryption_keys(control_plane) if control_plane else ()
 
 
-def _read_replaced(
+def _read_evidence(
     restored: RestoredObjects, candidates: Sequence[StoredObject], plan: Plan, inputs: RunInputs, hosts: Hosts
-) -> ReplacedObjects | None:
+) -> tuple[ReplacedObjects | None, list[EarlierData]]:
+    """Return the candidates as the replaced data has them, and as the old data of earlier runs does."""
     if plan.fresh_hosts or not candidates:
-        return None
+        return None, []
     kube_system = restored.find(NAMESPACES, "kube-system")
     wanted = defaultdict(list)
     for stored in filter(None, (kube_system, *candidates)):
         wanted[restored.prefix_of_kind(stored.kind)].append(stored.key)
     members = [Target(plan, inputs, node) for node in plan.members if node.name not in inputs.absent]
-    return read_replaced_objects(members, hosts, wanted, partial(_is_same_cluster, restored, kube_system))
+    is_same_cluster = partial(_is_same_cluster, restored, kube_system)
+    earlier: list[EarlierData] = [
+        data
+        for data in read_earlier_objects(members, hosts, wanted)
+        if is_same_cluster({key: value for key, (_, value) in data.items()})
+    ]
+    return read_replaced_objects(members, hosts, wanted, is_same_cluster), earlier
 
 
 def _is_same_cluster(

@@ -14,7 +14,6 @@ from runbook.engine.locking import RunLock
 from runbook.engine.operation import Operation
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
-from runbook.model.edits import NO_EDITS
 from runbook.model.events import Event
 from runbook.model.generation import Generation
 from runbook.model.plan import Plan, Snapshot
@@ -115,7 +114,7 @@ class ActiveRun:
             absent=history.non_participants,
             generation=generation,
             was_revived=history.was_revived,
-            edits=NO_EDITS if generation.is_rollback else history.edits,
+            edits=history.edits,
             unwritten_transactions=history.unwritten_transactions,
         )
         if generation.is_rollback:

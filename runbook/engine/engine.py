@@ -100,7 +100,7 @@ class Engine(ActiveRun):
 
     def _stage_missing_edits(self) -> None:
         """Choose and copy the edits once more, if the last look before the outage has found further ones."""
-        if self.status is not RunStatus.PREPARING or not self.history.edits.select_unwritten(()):
+        if self.history.has_begun_to_replace_data or not self.history.edits.select_unwritten(()):
             return
         self._reopen_edits()
         for staging in self.steps:

@@ -16,6 +16,7 @@ from runbook.engine.active_run import ActiveRun
 from runbook.engine.locking import describe_unreleased_locks
 from runbook.engine.probing import ask_once
 from runbook.engine.undoing import undo_in_reverse
+from runbook.model.edits import PROTECTS
 from runbook.model.run_status import RunStatus, Trigger
 from runbook.model.states import FINISHED, HostAnswers, ProbeVerdict, StepState, answers_with, describe_objections
 from runbook.model.step import Effect, Phase
@@ -42,6 +43,7 @@ def begin(run: ActiveRun, data_to_restore: str, why: str, source_host: str) -> N
         "shared": [step.id() for step in run.procedure.once_per_run_steps],
         # The run ID keeps the token unique among runs of the same plan: equal tokens would give equal cluster IDs.
         "token": f"{run.inputs.run}-back-{number}",
+        PROTECTS: True,
     }
     if source_host:
         details["named"] = source_host

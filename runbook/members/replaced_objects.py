@@ -1,10 +1,15 @@
-"""Read a few objects from the data that a restore is about to replace: from a running member, or else from a disk."""
+"""Read a few objects from the data that a restore is about to replace: from a running member, or else from a disk.
+
+The same objects can be read from the old data that earlier runs have set aside.
+"""
 
 from __future__ import annotations
 
 import base64
 import bisect
 import contextlib
+import posixpath
+from collections import defaultdict
 from collections.abc import Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -17,17 +22,22 @@ from runbook.cluster.clients import etcdctl
 from runbook.cluster.member_questions import status_question
 from runbook.etcd_files.objects.index import Index, WantedKeys
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.disks import HostDisk, open_host_disks
+from runbook.members.recovery.disks import Disk, HostDisk, in_parallel, open_host_disks
 from runbook.members.recovery.rebuild import open_database, refusing_damage
 from runbook.members.remote_reader import Unreadable
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.step import Command, Target
 from runbook.model.transport import Hosts
+from runbook.sources.copies import search
 
 PAGE_SIZE = 200
 """Objects in one answer of a running member."""
 PAGE_SECONDS = 30.0
+_NOT_READ = (Refused, Unreadable, SourceError, OSError)
 
 Values = dict[bytes, bytes]
+Versions = dict[bytes, tuple[int, bytes]]
+"""By key, the revision of the last change, and the value."""
 KeysByPrefix = Mapping[bytes, Sequence[bytes]]
 """The wanted keys in order, by the prefix of their kind."""
 
@@ -48,12 +58,47 @@ def read_replaced_objects(
         for name, read in readers:
             try:
                 values = read(wanted)
-            except (Refused, Unreadable, SourceError, OSError) as error:
+            except _NOT_READ as error:
                 logger().debug("the objects that a restore replaces cannot be read", host=name, why=str(error))
                 continue
             if is_same_cluster(values):
                 return ReplacedObjects(name, values)
     return None
+
+
+def old_data_question(target: Target) -> Command:
+    """Return the question for the directories that runs have set aside on a host."""
+    return search.search_command("of_runs", target.node.paths)
+
+
+def read_earlier_objects(members: Sequence[Target], hosts: Hosts, wanted: KeysByPrefix) -> list[Versions]:
+    """Return the wanted objects in each set of old data that the hosts still have and can read, the newest first."""
+    answers = hosts.ask({target.name: [old_data_question(target)] for target in members})
+    paths_by_name: dict[str, dict[str, str]] = defaultdict(dict)
+    for host, (answer,) in answers.items():
+        for hit in search.Listing.parse(answer).hits_of_kind("old"):
+            paths_by_name[posixpath.basename(hit.path)][host] = hit.path
+    if members and members[0].inputs.generation.is_rollback:  # that one is the very data that returns
+        paths_by_name.pop(HiddenDirectory.OLD.name_for(members[0].previous_data_tag), None)
+    found = [_read_old_data(members, paths, wanted) for paths in paths_by_name.values()]
+    return [versions for _, versions in sorted(found, key=lambda entry: entry[0], reverse=True) if versions]
+
+
+def _read_old_data(members: Sequence[Target], paths: Mapping[str, str], wanted: KeysByPrefix) -> tuple[int, Versions]:
+    """Return the revision and the objects of the newest readable one of these directories, which are by host."""
+    with contextlib.ExitStack() as stack:
+        disks = [
+            stack.enter_context(contextlib.closing(HostDisk(target, member_dir=f"{paths[target.name]}/member")))
+            for target in members
+            if target.name in paths
+        ]
+        in_parallel(disks, Disk.read_position)
+        for disk in sorted((disk for disk in disks if disk.revision), key=lambda disk: disk.revision, reverse=True):
+            try:
+                return disk.revision, _read_versions(disk, wanted)
+            except _NOT_READ as error:
+                logger().debug("the old data of an earlier run cannot be read", host=disk.name, why=str(error))
+    return 0, {}
 
 
 def _list_readers(members: Sequence[Target], hosts: Hosts) -> Generator[tuple[str, Callable[[KeysByPrefix], Values]]]:
@@ -119,8 +164,12 @@ def _parse_page(text: str) -> Values:
 
 
 def _read_disk(disk: HostDisk, wanted: KeysByPrefix) -> Values:
+    return {key: value for key, (_, value) in _read_versions(disk, wanted).items()}
+
+
+def _read_versions(disk: HostDisk, wanted: KeysByPrefix) -> Versions:
     """Read the database. It lacks at most the writes of etcd's last tenth of a second, which are only in the log."""
     with scratch.create_file(0) as copy, refusing_damage():
         disk.download_keys(disk.database_path, [prefix.decode(errors="replace") for prefix in wanted], copy)
         index = Index(disk.name, open_database(copy), WantedKeys(prefixes=tuple(wanted)), ())
-        return {key: index.read_stored(key)[1] for keys in wanted.values() for key in keys if key in index.live}
+        return {key: index.read_stored(key) for keys in wanted.values() for key in keys if key in index.live}

@@ -12,9 +12,9 @@ from runbook.base.untrusted import ParseError
 
 VOLUMES, JOBS, CRON_JOBS = "persistentvolumes", "jobs", "cronjobs"
 PROTECTS = "protects"
-"""In the first line of a journal: the run has the steps that edit the restored objects."""
+"""In the first line of a journal, and in the line that begins a late rollback: it has the steps that edit objects."""
 EDITS_FILE = "edits"
-"""In the run's directory on each member's host: the edited objects, as transactions for etcdctl."""
+"""In the generation's directory on each member's host: the edited objects, as transactions for etcdctl."""
 UNWRITTEN_FILE = "edits.unwritten"
 """Beside it, on the host that has written them: the numbers of the transactions that etcd did not apply."""
 
@@ -27,6 +27,7 @@ class EditReason(StrEnum):
     CLAIM_REPLACED = "claim-replaced"
     CLAIM_TERMINATING = "claim-terminating"
     NAMESPACE_TERMINATING = "namespace-terminating"
+    OWNERS_GONE = "owners-gone"
     JOB_FINISHED = "job-finished"
     SCHEDULED_SINCE = "scheduled-since"
 
@@ -40,6 +41,8 @@ class DoubtReason(StrEnum):
     """The replaced data lacks it."""
     UNFINISHED = "unfinished"
     """A Job has made progress since the snapshot, but has not finished."""
+    PROGRESSED = "progressed"
+    """A workflow or a single pod has made progress since the snapshot. These are never edited."""
     NOT_COMPARED = "not-compared"
     """The replaced data could not be read, or there is none."""
 

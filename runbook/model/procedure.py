@@ -11,6 +11,8 @@ from runbook.model.check import CheckList, CheckStep
 from runbook.model.generation import Generation
 from runbook.model.step import EMPTY_PROBE, Command, Effect, Probe, Step, Target
 
+_EDITING = frozenset((Effect.STAGES_EDITS, Effect.WRITES_EDITS))
+
 
 @dataclass(frozen=True)
 class OutageQuestions:
@@ -71,7 +73,8 @@ class Procedure:
 
     def steps_of(self, generation: Generation) -> tuple[Step, ...]:
         """Return the steps that put this generation's data in place."""
-        return self.rollback_steps if generation.is_rollback else self.steps
+        steps = self.rollback_steps if generation.is_rollback else self.steps
+        return steps if generation.protects else tuple(step for step in steps if _EDITING.isdisjoint(step.effects))
 
     @cached_property
     def effects(self) -> Mapping[Effect, str]:

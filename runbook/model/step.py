@@ -338,7 +338,7 @@ class RunInputs:
     was_revived: bool = False
     """Somebody else has started services during this generation's outage, so the steps may find them running."""
     edits: ChosenEdits = EDITS_TO_BE_CHOSEN
-    """The edits of the restored objects. A rollback has none."""
+    """The edits of the objects that the generation puts in place."""
     unwritten_transactions: tuple[int, ...] | None = None
     """The numbers of those of their transactions that etcd did not apply. None until a host has reported them."""
     workers: WorkersBefore = field(default_factory=WorkersBefore)

@@ -1,5 +1,6 @@
 """The edits of one engine: choose them before the outage, hand them to their step, and learn what was written.
 
+A restore and a late rollback both pass through here, each with its own generation's snapshot.
 The journal gets only the objects' names. Their values stay in memory until each member's host has them.
 """
 
@@ -13,7 +14,7 @@ from runbook.base.debug_log import logger
 from runbook.base.errors import RunbookError
 from runbook.base.untrusted import parse_digits
 from runbook.checks.edit_choice import choose_edits_for
-from runbook.cluster.commands import path_in_run_dir
+from runbook.cluster.commands import path_in_generation_dir
 from runbook.comparison.protection.transactions import PackedEdits
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
@@ -30,7 +31,7 @@ from runbook.runs.entries import CheckResult, StepChange, entry_of
 
 
 def choose_from_hosts(run: RunHandle) -> PackedEdits:
-    """Return the edits for the run's snapshot and the data that the hosts have now. This never stops a run."""
+    """Return the edits for the generation's snapshot and the data that the hosts have now. This never stops a run."""
     member = run.executor.members[0]
     try:
         with contextlib.ExitStack() as stack:
@@ -69,8 +70,7 @@ class RunEdits:
         """
         run = self._active_run
         history = run.history
-        is_staged = history.state_of_effect(Effect.STAGES_EDITS) in FINISHED
-        if not is_staged or history.state_of_effect(Effect.REPLACES_DATA) in FINISHED:
+        if not self._awaits_swap():
             return
         staging_step = history.step_with_effect(Effect.STAGES_EDITS)
         promised = NO_EDITS
@@ -80,6 +80,20 @@ class RunEdits:
             elif isinstance(entry, CheckResult) and entry.check == check_ids.PROTECTION and "edits" in entry.data:
                 promised = ChosenEdits.from_stored(entry.data)
         self._record(history.edits.with_unwritten(promised.edits))
+
+    def look_again(self) -> None:
+        """After a question has waited, journal as unwritten what the staged edits lack by now.
+
+        A restore's last look has a check for that. A rollback has none, because it shows no edits beforehand.
+        """
+        run = self._active_run
+        if run.generation.is_rollback and self._awaits_swap():
+            self._record(run.history.edits.with_unwritten(self._choose().chosen.edits))
+
+    def _awaits_swap(self) -> bool:
+        """Return True if the edits are staged, and the data that they were chosen from is still in place."""
+        state_of = self._active_run.history.state_of_effect
+        return state_of(Effect.STAGES_EDITS) in FINISHED and state_of(Effect.REPLACES_DATA) not in FINISHED
 
     def add_content(self, actions: Mapping[str, Sequence[Action]]) -> Mapping[str, Sequence[Action]]:
         """Return the actions, with the edited objects as the content of their upload."""
@@ -96,7 +110,8 @@ class RunEdits:
     def _record_choice(self, staging_step: Step) -> None:
         run = self._active_run
         history = run.history
-        first_look = next((finding.data for finding in history.findings if finding.check == check_ids.PROTECTION), {})
+        findings = () if run.generation.is_rollback else history.findings  # those are about the plan's snapshot
+        first_look = next((finding.data for finding in findings if finding.check == check_ids.PROTECTION), {})
         if first_look.get("needless"):
             return
         packed = self._choose()
@@ -123,9 +138,9 @@ class RunEdits:
     def _record_outcome(self) -> None:
         """Ask the hosts that wrote the edits. If none answers, that is tried again before the next step."""
         run = self._active_run
-        writers = run.history.last_change(run.history.step_with_effect(Effect.WRITES_EDITS)).saw
+        writers = run.history.last_change(run.history.step_with_effect(Effect.WRITES_EDITS), run.generation.number).saw
         questions = {
-            target.name: [read_only_command("cat", "--", path_in_run_dir(target, UNWRITTEN_FILE))]
+            target.name: [read_only_command("cat", "--", path_in_generation_dir(target, UNWRITTEN_FILE))]
             for target in run.executor.members
             if target.name in writers
         }

@@ -79,7 +79,10 @@ class EtcdOperation(Operation):
         return choose_from_hosts(self.active_run) if self.directory else PackedEdits(NO_EDITS)
 
     def look_before(self, step: Step) -> Sequence[Finding]:
+        answers_before = self.choices.consent.answer_count
         findings = self._guard.reconsider(step)
+        if self.choices.consent.answer_count > answers_before:
+            self._edits.look_again()
         self._edits.record_late_promises()
         return findings
 
@@ -108,7 +111,7 @@ class EtcdOperation(Operation):
             RollbackData(run, self.choices.generation_options).prepare_for(step)
         else:
             self._prepare_restore_for(step)
-            self._edits.prepare_for(step)
+        self._edits.prepare_for(step)
         if step is run.procedure.lock_step:
             self._guard.before_locking(step)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from runbook.model.edits import ChosenEdits
+from runbook.model.edits import NO_EDITS, PROTECTS, ChosenEdits
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.kept_files import KeptPath
@@ -233,6 +233,8 @@ def _begin_generation(history: RunHistory, line: Line) -> None:
         rollback_reason=history.rollback_reason,
         open_outage_start=history.outage_start if history.in_outage else None,
         controller_stops=tuple(history.controller_stops),
+        edits=history.edits,
+        unwritten_transactions=history.unwritten_transactions,
     )
     history.earlier_generations.append(earlier)
     history.generation_count = line["generation"]
@@ -243,6 +245,8 @@ def _begin_generation(history: RunHistory, line: Line) -> None:
         for name, states in history.absent.items()
     }
     history.may_have_served = False
+    history.edits = NO_EDITS
+    history.unwritten_transactions = None
     history.generation = Generation(
         number=line["generation"],
         data_to_restore=line["back_to"],
@@ -250,6 +254,7 @@ def _begin_generation(history: RunHistory, line: Line) -> None:
         previous_status=RunStatus(line["from"]),
         token=line["token"],
         requested_source=line.get("named", ""),
+        protects=line.get(PROTECTS) is True,
     )
 
 
@@ -274,6 +279,8 @@ def _undo_generation(history: RunHistory, line: Line) -> None:
         # A revival had opened that stop, so that no member starts under an API server. All members run now.
         history.steps[stop_step] = StepState.DONE
     history.may_have_served = earlier.may_have_served
+    history.edits = earlier.edits
+    history.unwritten_transactions = earlier.unwritten_transactions
     history.absent = {name: earlier.absent.get(name, dict(earlier.steps)) for name in history.absent}
     if previous_status in (RunStatus.PREPARING, RunStatus.OUTAGE, RunStatus.VERIFYING):
         history.halted_from = previous_status

@@ -81,6 +81,8 @@ class EarlierGeneration:
     open_outage_start: datetime | None
     """Start of the outage that was not over by then; None if there was none."""
     controller_stops: tuple[Outage, ...] = ()
+    edits: ChosenEdits = NO_EDITS
+    unwritten_transactions: tuple[int, ...] | None = None
 
 
 @dataclass
@@ -133,7 +135,7 @@ class RunHistory:
     """Manual instructions for the hosts on which a rollback is stuck."""
     kept_snapshot: KeptSnapshot | None = None
     edits: ChosenEdits = NO_EDITS
-    """The newest choice of edits for the restored objects."""
+    """The newest choice of edits for the objects that the newest generation puts in place."""
     unwritten_transactions: tuple[int, ...] | None = None
     """Those of their transactions that etcd did not apply; None until a host has reported them."""
     take_back_command: str = ""
@@ -481,7 +483,14 @@ class RunHistory:
             halted_from=earlier.halted_from,
             rollback_why=earlier.rollback_why,
             rollback_reason=earlier.rollback_reason,
+            edits=earlier.edits,
+            unwritten_transactions=earlier.unwritten_transactions,
         )
+
+    @property
+    def before_rollbacks(self) -> RunHistory:
+        """The run as it was before its first late rollback."""
+        return self.before_generation.before_rollbacks if self.earlier_generations else self
 
     def has_ever_begun(self, step: str) -> bool:
         """Return True if the step was started in any generation."""

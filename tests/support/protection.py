@@ -93,14 +93,18 @@ class Choice:
         return json.loads(self.values[path])
 
 
-def choose(restored, replaced, keys=(), prefix="/registry"):
-    """Choose the edits for a snapshot with the objects ``restored``. ``replaced`` is None if that data is unknown."""
+def choose(restored, replaced, keys=(), prefix="/registry", earlier=None, changed_at=1000):
+    """Choose the edits for a snapshot with the objects ``restored``. ``replaced`` is None if that data is unknown.
+
+    ``earlier`` has the objects in the old data of an earlier run, all with the revision ``changed_at``.
+    """
+    old_data = {key: (changed_at, value) for key, value in store_objects(earlier or {}, prefix).items()}
     with tempfile.TemporaryFile() as file:
         file.write(build_database(restored, prefix))
         file.flush()
         objects = RestoredObjects(open_database(file), lambda: keys)
         later = None if replaced is None else store_objects(replaced, prefix)
-        planned, doubts = choose_edits(objects, list_candidates(objects), later)
+        planned, doubts = choose_edits(objects, list_candidates(objects), later, [old_data])
     chosen = replace(ChosenEdits(), doubts=tuple(doubts), compared_with="" if replaced is None else "m1")
     writes = [write for entry in planned for write in entry.writes]
     values = {write.key.decode().removeprefix(f"{prefix}/"): write.value for write in writes}

@@ -10,11 +10,12 @@ from runbook.checks.hazard_findings import warn_of_hazard
 from runbook.checks.preflight.snapshot_content import ContentCheck, content_in, path_on_this_machine
 from runbook.checks.surveyed import ExaminingCheck
 from runbook.comparison.hazards import ABOUT, HAZARDS, JOBS_RUN_AGAIN, parse_hazards
+from runbook.comparison.protection.one_time_work import WORK_KINDS
 from runbook.comparison.protection.remaining import REDUCED_BY_EDITS, apply_edits
 from runbook.comparison.protection.wording import describe_edit
-from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.format.content import Content, kind_of_place
 from runbook.hosts.commands import is_member
-from runbook.members.replaced_objects import page_question
+from runbook.members.replaced_objects import old_data_question, page_question
 from runbook.model import check_ids
 from runbook.model.check import Answers
 from runbook.model.edits import CRON_JOBS, VOLUMES, ChosenEdits
@@ -38,18 +39,22 @@ class Protection(ContentCheck, ExaminingCheck[ChosenEdits | None], id=check_ids.
         return plan.as_restore.protect
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
-        """Return the question for the present state of the snapshot's volumes, Jobs and CronJobs."""
-        return (
-            [page_question(target, "$FIRST_KEY", "$END")] if is_member(target) and not target.plan.fresh_hosts else ()
-        )
+        """Return the questions for the later states of the snapshot's volumes, Jobs and CronJobs."""
+        if not is_member(target) or target.plan.fresh_hosts:
+            return ()
+        return [old_data_question(target), page_question(target, "$FIRST_KEY", "$END")]
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> ChosenEdits | None:
         """Choose the edits. Return None if the snapshot has no object that could need one, or was not read."""
         content = content_in(answers)
-        if not content or not (content.unfinished_jobs or content.kinds.keys() & {VOLUMES, CRON_JOBS}):
+        if not content:
+            return None
+        may_need_edits = bool(content.unfinished_jobs or content.kinds.keys() & {VOLUMES, CRON_JOBS})
+        if not may_need_edits and content.kinds.keys().isdisjoint(map(kind_of_place, WORK_KINDS)):
             return None
         with path_on_this_machine(plan).open("rb") as snapshot:
-            return choose_edits_for(snapshot, plan, inputs, hosts).chosen
+            chosen = choose_edits_for(snapshot, plan, inputs, hosts).chosen
+        return chosen if may_need_edits or chosen.doubts or chosen.compared_with else None
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Report the edits. The run chooses them again directly before its outage, unless none is possible."""

@@ -1,4 +1,4 @@
-"""After the restore, check that every edit of a volume or a Job was written."""
+"""After a restore or a late rollback, check that every edit of a volume or a Job was written."""
 
 from __future__ import annotations
 

@@ -1,5 +1,7 @@
 """Choose the edits, from the restored objects and from what the replaced data has under the same keys.
 
+An earlier restore may have taken that knowledge out of the cluster, so the old data of earlier runs counts too.
+
 What Kubernetes does with each field, below its directory ``pkg``:
 
 - ``controller/volume/persistentvolume``, ``syncVolume``: a volume is released if its ``claimRef`` has a UID that no
@@ -16,13 +18,17 @@ What Kubernetes does with each field, below its directory ``pkg``:
 from __future__ import annotations
 
 import contextlib
+import functools
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from runbook.base.errors import Refused
-from runbook.comparison.protection.stored_objects import CLAIMS, NAMESPACES, RestoredObjects, StoredObject
+from runbook.comparison.protection.one_time_work import WORK_KINDS, has_made_progress, is_unfinished_work
+from runbook.comparison.protection.owners import Owners, list_references
+from runbook.comparison.protection.stored_objects import CLAIMS, NAMESPACES, EarlierData, RestoredObjects, StoredObject
+from runbook.etcd_files.format.content import kind_of_place
 from runbook.etcd_files.format.protobuf import has_job_ended, is_terminating, parse_uid_and_creation
 from runbook.etcd_files.objects import editing
 from runbook.etcd_files.objects.cleaning import field_at
@@ -76,7 +82,7 @@ class _Unknown(Exception):
 
 
 def list_candidates(restored: RestoredObjects) -> list[StoredObject]:
-    """Return the objects that may need an edit. Only their keys have to be read from the replaced data."""
+    """Return the objects that may need an edit or a task. Only their keys have to be read from the replaced data."""
     candidates = []
     for kind in (VOLUMES, JOBS, CRON_JOBS):
         for stored in restored.list_kind(kind):
@@ -84,6 +90,11 @@ def list_candidates(restored: RestoredObjects) -> list[StoredObject]:
                 if _is_harmless(kind, restored.decrypt(stored.key, stored.value)):
                     continue
             candidates.append(stored)
+    for kind in WORK_KINDS:
+        for stored in restored.list_kind(kind):
+            with contextlib.suppress(Refused):  # a task for every encrypted pod would help nobody
+                if is_unfinished_work(kind, restored.decrypt(stored.key, stored.value)):
+                    candidates.append(stored)
     return candidates
 
 
@@ -94,22 +105,29 @@ def _is_harmless(kind: str, plain: bytes) -> bool:
 
 
 def choose_edits(
-    restored: RestoredObjects, candidates: Sequence[StoredObject], replaced: Mapping[bytes, bytes] | None
+    restored: RestoredObjects,
+    candidates: Sequence[StoredObject],
+    replaced: Mapping[bytes, bytes] | None,
+    earlier: Sequence[EarlierData] = (),
 ) -> tuple[list[PlannedEdit], list[Doubt]]:
     """Return the edits, and the candidates whose fate is unknown.
 
     ``replaced`` has the candidates' stored values in the data that is replaced; it is None if that data is unknown.
     """
-    chooser = _Chooser(restored, replaced)
+    chooser = _Chooser(restored, replaced, earlier)
     edit_by_kind = {VOLUMES: chooser.edit_volume, JOBS: chooser.edit_job, CRON_JOBS: chooser.edit_cron_job}
     planned: list[PlannedEdit] = []
     doubtful: dict[tuple[str, DoubtReason], list[str]] = defaultdict(list)
     for stored in candidates:
         try:
-            planned += edit_by_kind[stored.kind](stored)
+            if stored.kind in WORK_KINDS:
+                chooser.require_no_progress(stored)
+                continue
+            for edit in edit_by_kind[stored.kind](stored):
+                planned.append(edit)
         except (_Unknown, Refused) as error:
             reason = error.reason if isinstance(error, _Unknown) else DoubtReason.UNREADABLE
-            doubtful[stored.kind, reason].append(_short_name(stored))
+            doubtful[kind_of_place(stored.kind), reason].append(_short_name(stored))
 
     pod_writes, unreadable_pods = chooser.end_pods()
     for stored in unreadable_pods:
@@ -134,9 +152,12 @@ class _FinishedJob(NamedTuple):
 class _Chooser:
     """The rule for each kind. Each yields an object's edit if it needs one, and raises _Unknown or Refused."""
 
-    def __init__(self, restored: RestoredObjects, replaced: Mapping[bytes, bytes] | None) -> None:
+    def __init__(
+        self, restored: RestoredObjects, replaced: Mapping[bytes, bytes] | None, earlier: Sequence[EarlierData]
+    ) -> None:
         self._restored = restored
         self._replaced = replaced
+        self._earlier = earlier
         self._finished_jobs: dict[tuple[str, str], _FinishedJob] = {}
         """By namespace and UID."""
 
@@ -155,12 +176,12 @@ class _Chooser:
             self._open(stored.key, self._replaced[stored.key])  # if that fails, the present policy is unknown
 
     def _was_retained_since(self, stored: StoredObject) -> bool:
-        """The UID does not matter, because one way to rescue a disk is to create its volume again."""
-        value = (self._replaced or {}).get(stored.key, stored.value)
-        try:
-            return value != stored.value and field_at(self._open(stored.key, value).body, _POLICY) == "Retain"
-        except Refused:
-            return False
+        """The UID does not matter, because one way to rescue a disk is to create its volume again.
+
+        An earlier run's old data may also be from before the snapshot, so only a later change counts there.
+        """
+        versions = self._open_other_versions(stored, changed_after=stored.revision)
+        return any(field_at(version.body, _POLICY) == "Retain" for version in versions)
 
     def _find_lost_claim(self, volume: Json) -> EditReason | None:
         """Return why Kubernetes would release the volume. A reference without a UID only reserves it."""
@@ -178,13 +199,22 @@ class _Chooser:
         home = self._restored.find(NAMESPACES, str(namespace))
         if home and is_terminating(self._restored.decrypt(home.key, home.value)):
             return EditReason.NAMESPACE_TERMINATING
-        return None
+        return EditReason.OWNERS_GONE if self._owners.are_all_going(decode(plain_claim).body) else None
+
+    @functools.cached_property
+    def _owners(self) -> Owners:
+        """The owners of all claims, which are read together."""
+        references = []
+        for claim in self._restored.list_kind(CLAIMS):
+            with contextlib.suppress(Refused):
+                references += list_references(self._open(claim.key, claim.value).body)
+        return Owners(self._restored, references)
 
     def edit_job(self, stored: StoredObject) -> Iterator[PlannedEdit]:
         job = self._open(stored.key, stored.value)
-        later = self._open_later_version(stored, job)
-        if not has_job_ended(later.plain):
-            if later.body.get("status") != job.body.get("status"):
+        later = next((version for version in self._open_same_object(stored, job) if has_job_ended(version.plain)), None)
+        if later is None:
+            if self._open_later_version(stored, job).body.get("status") != job.body.get("status"):
                 raise _Unknown(DoubtReason.UNFINISHED)
             return
         ending = _name_ending(later.body)
@@ -195,14 +225,24 @@ class _Chooser:
 
     def edit_cron_job(self, stored: StoredObject) -> Iterator[PlannedEdit]:
         cron_job = self._open(stored.key, stored.value)
-        later = self._open_later_version(stored, cron_job)
-        # Kubernetes writes every time in UTC and in one format, so the texts can be compared.
-        former_time, later_time = (str(field_at(side.body, _LAST_SCHEDULE_TIME) or "") for side in (cron_job, later))
-        if later_time > former_time:
+        later = max((cron_job, *self._open_same_object(stored, cron_job)), key=_find_last_schedule_time)
+        if later is not cron_job:
+            former_time = _find_last_schedule_time(cron_job) or NEVER
             plain = editing.with_last_schedule_time_of(cron_job.plain, later.plain)
-            plain = editing.with_annotation(plain, FORMER_SCHEDULE_TIME, former_time or NEVER)
-            edit, writes = self._plan(stored, plain, EditReason.SCHEDULED_SINCE, former_time or NEVER, later_time)
+            plain = editing.with_annotation(plain, FORMER_SCHEDULE_TIME, former_time)
+            later_time = _find_last_schedule_time(later)
+            edit, writes = self._plan(stored, plain, EditReason.SCHEDULED_SINCE, former_time, later_time)
             yield PlannedEdit(replace(edit, cuts_off_run=self._lacks_active_job(stored, later.body)), writes)
+        if later is cron_job or self._replaced is None:  # it may have run later than any version shows
+            self._open_later_version(stored, cron_job)
+
+    def require_no_progress(self, stored: StoredObject) -> None:
+        """Raise _Unknown or Refused unless a workflow or a single pod is known to repeat nothing."""
+        work = self._open(stored.key, stored.value)
+        versions = self._open_same_object(stored, work, changed_after=stored.revision)
+        if any(has_made_progress(stored.kind, work.body, version.body) for version in versions):
+            raise _Unknown(DoubtReason.PROGRESSED)
+        self._open_later_version(stored, work)
 
     def _lacks_active_job(self, stored: StoredObject, later: Json) -> bool:
         """Return True if the later version of a CronJob runs a Job that the snapshot does not have."""
@@ -240,6 +280,21 @@ class _Chooser:
         plain = self._restored.decrypt(key, value)
         return _Opened(plain, decode(plain).body)
 
+    def _open_other_versions(self, stored: StoredObject, changed_after: int = 0) -> Iterator[_Opened]:
+        """Yield what is readable under the object's key: in the replaced data, and in the old data of earlier runs."""
+        values = [(self._replaced or {}).get(stored.key, stored.value)]
+        for data in self._earlier:
+            revision, value = data.get(stored.key, (0, b""))
+            if revision > changed_after:
+                values.append(value)
+        for value in values:
+            with contextlib.suppress(Refused):
+                if value != stored.value:
+                    yield self._open(stored.key, value)
+
+    def _open_same_object(self, stored: StoredObject, own: _Opened, changed_after: int = 0) -> Iterator[_Opened]:
+        return (version for version in self._open_other_versions(stored, changed_after) if version.uid == own.uid)
+
     def _open_later_version(self, stored: StoredObject, earlier: _Opened) -> _Opened:
         """Return the same object as the replaced data has it. One with another UID only has the same name."""
         if self._replaced is None:
@@ -255,6 +310,11 @@ class _Chooser:
 
     def _write(self, stored: StoredObject, plain: bytes) -> Write:
         return Write(stored.key, stored.revision, self._restored.encrypt_like(stored, plain))
+
+
+def _find_last_schedule_time(cron_job: _Opened) -> str:
+    """Kubernetes writes every time in UTC and in one format, so the texts can be compared."""
+    return str(field_at(cron_job.body, _LAST_SCHEDULE_TIME) or "")
 
 
 def _name_ending(job: Json) -> str:

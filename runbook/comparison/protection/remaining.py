@@ -73,7 +73,7 @@ def _find_remaining_jobs(
     """
     job_doubts = [doubt for doubt in doubts if doubt.kind != VOLUMES]
     doubtful = [f"{doubt.kind}/{name}" for doubt in job_doubts for name in doubt.names]
-    protected = set(_name_jobs(written))
+    protected = set(_name_jobs(written)).difference(doubtful)
     candidates = dict.fromkeys((*_name_jobs(unwritten), *compared.names, *doubtful))
     unnamed = compared.count - len({*compared.names, *doubtful, *_name_jobs(counted)})
     return _count([name for name in candidates if name not in protected], max(unnamed, _count_unnamed(job_doubts)))

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import KUBE_SYSTEM
+from runbook.comparison.protection.one_time_work import PODS, WORK_KINDS
 from runbook.etcd_files.format.bolt import Database
 from runbook.etcd_files.format.identity_keys import prefix_of
 from runbook.etcd_files.format.tally import ENCRYPTED
@@ -15,7 +16,11 @@ from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt, encryp
 from runbook.etcd_files.objects.index import Index, WantedKeys, read_entries
 from runbook.model.edits import CRON_JOBS, JOBS, VOLUMES
 
-CLAIMS, NAMESPACES, PODS = "persistentvolumeclaims", "namespaces", "pods"
+CLAIMS, NAMESPACES = "persistentvolumeclaims", "namespaces"
+
+
+type EarlierData = Mapping[bytes, tuple[int, bytes]]
+"""By key, the revision of the last change and the value, in the old data that an earlier run has set aside."""
 
 
 @dataclass(frozen=True)
@@ -31,7 +36,7 @@ class StoredObject:
 
 
 class RestoredObjects:
-    """The volumes, claims, namespaces, Jobs and CronJobs of a snapshot, and its pods on demand.
+    """The volumes, claims, namespaces, Jobs, CronJobs, pods and workflows of a snapshot, and other objects on demand.
 
     ``read_keys`` returns the cluster's encryption keys, and is called only if a value is encrypted. The methods raise
     NotBolt and Refused if the file is damaged.
@@ -47,7 +52,7 @@ class RestoredObjects:
 
     def _use_prefix(self, prefix: str) -> None:
         self._prefix = prefix
-        self._index = self._build_index((VOLUMES, CLAIMS, NAMESPACES, JOBS, CRON_JOBS))
+        self._index = self._build_index((VOLUMES, CLAIMS, NAMESPACES, JOBS, CRON_JOBS, *WORK_KINDS))
 
     def _build_index(self, paths: Iterable[str]) -> Index:
         wanted = WantedKeys(prefixes=tuple(self._key_of(path, "") for path in paths))
@@ -63,21 +68,32 @@ class RestoredObjects:
     def find(self, kind: str, *names: str) -> StoredObject | None:
         """Return the object with this name, or with this namespace and name."""
         key = self._key_of(kind, *names)
-        return self._read(self._index, kind, key) if key in self._index.live else None
+        return self._read(kind, key) if key in self._index.live else None
 
     def list_kind(self, kind: str) -> Iterator[StoredObject]:
-        """Yield the objects of a kind other than pods."""
+        """Yield the objects of a kind."""
         start = self.prefix_of_kind(kind)
-        return (self._read(self._index, kind, key) for key in self._index.live if key.startswith(start))
+        return (self._read(kind, key) for key in self._index.live if key.startswith(start))
 
-    def list_pods(self, namespaces: Iterable[str]) -> Iterator[StoredObject]:
-        """Yield the pods of these namespaces. That takes another pass over the file."""
-        index = self._build_index(f"{PODS}/{namespace}" for namespace in namespaces)
-        return (self._read(index, PODS, key) for key in index.live)
+    def list_pods(self, namespaces: Container[str]) -> Iterator[StoredObject]:
+        """Yield the pods of these namespaces."""
+        return (stored for stored in self.list_kind(PODS) if stored.namespace in namespaces)
 
-    def _read(self, index: Index, kind: str, key: bytes) -> StoredObject:
+    def list_named(self, names: Container[str]) -> Iterator[tuple[str, bytes, bytes]]:
+        """Yield name, key and value of each object with one of these names, whatever its kind and its namespace."""
+        for key, place in self._whole_index.live.items():
+            name = key.rpartition(b"/")[2].decode(errors="replace")
+            if name in names:
+                yield name, key, self._whole_index.read_stored(key, place)[1]
+
+    @functools.cached_property
+    def _whole_index(self) -> Index:
+        """It takes another pass over the file."""
+        return self._index.with_wanted(WantedKeys())
+
+    def _read(self, kind: str, key: bytes) -> StoredObject:
         namespace, _, name = key.removeprefix(self.prefix_of_kind(kind)).decode(errors="replace").rpartition("/")
-        return StoredObject(key, kind, namespace, name, *index.read_stored(key))
+        return StoredObject(key, kind, namespace, name, *self._index.read_stored(key))
 
     def decrypt(self, key: bytes, value: bytes) -> bytes:
         """Return the plain value of a key, of the restored or of the replaced data. Raises Refused."""

@@ -14,6 +14,7 @@ _WHY_RETAINED = {
     EditReason.CLAIM_REPLACED: "the snapshot has another claim under the name of its own",
     EditReason.CLAIM_TERMINATING: "its claim is being deleted in the snapshot",
     EditReason.NAMESPACE_TERMINATING: "its claim's namespace is being deleted in the snapshot",
+    EditReason.OWNERS_GONE: "its claim's owners are gone or being deleted in the snapshot",
 }
 _GENERATED_LABELS = ("controller-uid", "job-name", "batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name")
 """What the API server adds to a Job and its template, in ``generateSelector`` of pkg/registry/batch/job."""

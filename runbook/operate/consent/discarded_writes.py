@@ -17,6 +17,7 @@ from runbook.checks.preflight.running_keys import (
 )
 from runbook.comparison.changes import Changes, compare
 from runbook.comparison.count import LossCount
+from runbook.comparison.protection.remaining import REDUCED_BY_EDITS
 from runbook.comparison.stamps import Stamps
 from runbook.comparison.summary import summarize
 from runbook.engine.probing import ask_once
@@ -26,7 +27,7 @@ from runbook.model.plan import Plan
 from runbook.model.reason import NO_ANSWER_IN_TIME
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
 from runbook.model.states import ProbeVerdict, answers_with
-from runbook.model.step import RunInputs, Target
+from runbook.model.step import Effect, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.operate.consent.prompt import Assessment, name_cluster_and_run
 from runbook.operate.late_rollback.rollback_source import read_set_aside_keys
@@ -184,6 +185,17 @@ def _describe_damaged_old_data(history: RunHistory) -> list[str]:
     return [f"The old data on {listed(damaged)} is damaged, so every member is rebuilt from another host's old data."]
 
 
+def _describe_protection(history: RunHistory, writes: DiscardedWrites) -> list[str]:
+    """Return the sentence about the edits, if a hazard names objects that they may protect."""
+    may_be_edited = writes.objects and any(hazard.find and hazard.find(writes.objects) for hazard in REDUCED_BY_EDITS)
+    if not (may_be_edited and history.step_with_effect(Effect.WRITES_EDITS)):
+        return []
+    return [
+        "Finished Jobs keep their final status, CronJobs their last schedule time, and volumes the reclaim policy "
+        "Retain. The result lists these edits."
+    ]
+
+
 def _rollback_question(history: RunHistory, writes: DiscardedWrites) -> str:
     data_label = history.generation.outgoing_data
     since = "the API servers were started"
@@ -196,6 +208,7 @@ def _rollback_question(history: RunHistory, writes: DiscardedWrites) -> str:
         f"All writes to the cluster since {since} will be discarded. So will anything that is written between now "
         "and when the API stops.",
         writes.describe(),
+        *_describe_protection(history, writes),
         "The API is down while the data is swapped.",
         f"The {history.generation.incoming_data} data is kept on each host until `runbook finish`.",
     ]

@@ -183,7 +183,7 @@ class Guard:
             "accepted": (self._consent.accepted or Stakes()).to_stored(),
             "worse": [{"id": change.id, "text": change.text} for change in decision.worsenings],
         }
-        if self._consent.yes or self._consent.has_answered:
+        if self._consent.yes or self._consent.answer_count:
             fields[run_stakes.CONFIRMED_KEY] = True
         if self._ready_despite_stop:
             fields["api_ready_on"] = self._ready_despite_stop

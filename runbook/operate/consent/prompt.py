@@ -49,8 +49,8 @@ class Consent:
     """One that was made after the last answer, so that the engine needs none of its own."""
     declined: UsageError | None = None
     """The answer to a further question, for which a new run is undone."""
-    has_answered: bool = False
-    """A person has confirmed a question of this command."""
+    answer_count: int = 0
+    """How many questions of this command a person has confirmed."""
 
     @property
     def responder(self) -> Responder:
@@ -85,7 +85,7 @@ class Consent:
             raise AssertionError("nobody can be asked")
         asked_at = uptime()
         self.ask(question)
-        self.has_answered = True
+        self.answer_count += 1
         self.shown = findings
         self.has_waited = uptime() - asked_at >= WAIT_SECONDS
 

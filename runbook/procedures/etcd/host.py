@@ -75,9 +75,9 @@ def probe_unlocked(target: Target) -> Probe:
     )
 
 
-def probe_small_file(target: Target, name: str, sha256: str) -> Probe:
-    """Return a probe that passes if a small file of the run has this SHA-256."""
-    return _probe_sha256(target, sha256, scripts.DIGEST, path_in_run_dir(target, name))
+def probe_small_file(target: Target, path: str, sha256: str) -> Probe:
+    """Return a probe that passes if a small file has this SHA-256."""
+    return _probe_sha256(target, sha256, scripts.DIGEST, path)
 
 
 def probe_large_file(target: Target, name: str, sha256: str) -> Probe:

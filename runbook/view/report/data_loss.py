@@ -186,8 +186,9 @@ def find_run_loss(history: RunHistory) -> RunLoss:
     hazards |= parse_hazards(result.data for result in checked if result.check != check_ids.WHAT_IS_LOST)
     if JOBS_RUN_AGAIN.id in count.hazards and final:  # the count has seen what has happened since the checks
         hazards[JOBS_RUN_AGAIN.id] = count.hazards[JOBS_RUN_AGAIN.id]
-    if history.edits != NO_EDITS or history.has_begun_to_replace_data:
-        hazards = apply_edits(hazards, history.edits, history.failed_transactions, is_corrected=not final)
+    restore = history.before_rollbacks
+    if restore.edits != NO_EDITS or restore.has_begun_to_replace_data:
+        hazards = apply_edits(hazards, restore.edits, restore.failed_transactions, is_corrected=not final)
     notes = [result.saw for result in newest if not final or _adds_to_final_count(result)]
     found = objects_found(amount)
     has_writes = bool(found and (found.created or found.changed))
@@ -286,8 +287,13 @@ def _list_uncounted_writes(history: RunHistory, copies: Sequence[NewerCopy], *, 
 def _count_of_rollback(history: RunHistory) -> LossCount | None:
     count = history.set_aside_writes
     if history.generation.is_rollback and count and not isinstance(count.amount, Uncounted):
-        return count
+        return correct_for_edits(count, history)
     return None
+
+
+def correct_for_edits(count: LossCount, history: RunHistory) -> LossCount:
+    """Return a count of the newest generation, with the hazards that remain after that generation's edits."""
+    return replace(count, hazards=apply_edits(count.hazards, history.edits, history.failed_transactions))
 
 
 def _has_uncounted_return(history: RunHistory) -> bool:

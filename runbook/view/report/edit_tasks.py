@@ -9,7 +9,6 @@ from runbook.base.plain_data import to_plain
 from runbook.base.text import plural, printable
 from runbook.comparison.protection.wording import Task, describe_edit, task_after_edit, task_after_failure
 from runbook.model.edits import Edit
-from runbook.model.generation import OLD_DATA
 from runbook.model.step import Target
 from runbook.runs.run_history import RunHistory
 from runbook.view.preview.follow_up import format_kubectl_command
@@ -23,9 +22,7 @@ MAX_ON_SCREEN = 5
 
 
 def _split_edits(history: RunHistory) -> tuple[list[Edit], list[Edit]]:
-    """Return the edits that were written, and those that are not known to be. The old data has none."""
-    if history.generation.data_to_restore == OLD_DATA:
-        return [], []
+    """Return the edits that were written, and those that are not known to be."""
     unwritten = history.edits.select_unwritten(history.failed_transactions)
     left_out = set(unwritten)
     return [edit for edit in history.edits.edits if edit not in left_out], unwritten
@@ -54,7 +51,7 @@ def list_urgent_tasks(history: RunHistory, api_host: Target | None) -> list[dict
     """Return the tasks for the objects that the run could not protect, and for the runs that it has cut off."""
     written, unwritten = _split_edits(history)
     tasks = [_place_task(AFTER_FAILURE, task_after_failure(edit), api_host) for edit in unwritten]
-    if history.edits.failure and history.generation.data_to_restore != OLD_DATA:
+    if history.edits.failure:
         why = (
             "check at once that each PersistentVolume without a claim has the reclaim policy Retain, and that no Job "
             f"runs a second time; runbook could not examine them: {history.edits.failure}"

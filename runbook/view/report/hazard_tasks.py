@@ -12,7 +12,7 @@ from runbook.comparison.hazards import HAZARDS, Hazard, parse_hazards
 from runbook.model.step import Target
 from runbook.runs.run_history import RunHistory
 from runbook.view.preview.follow_up import format_kubectl_command
-from runbook.view.report.data_loss import SINCE_SNAPSHOT, find_run_loss
+from runbook.view.report.data_loss import SINCE_SNAPSHOT, correct_for_edits, find_run_loss
 
 MAX_NAMES = 8
 
@@ -38,7 +38,10 @@ def _find_newest_count(history: RunHistory) -> LossCount | None:
     discarded = history.set_aside_writes
     lost = find_run_loss(history)
     if not (discarded and discarded.is_compared_with_served):
-        return lost.count if lost.what == SINCE_SNAPSHOT else None
+        if lost.what == SINCE_SNAPSHOT:
+            return lost.count
+        return correct_for_edits(LossCount(), history) if history.edits.doubts else None
+    discarded = correct_for_edits(discarded, history)
     began = history.before_generation.lines[-1]["seq"]
     checked = (result.data for result in history.check_results if result.seq > began)
     return replace(discarded, hazards={**discarded.hazards, **parse_hazards(checked)})

@@ -1,4 +1,4 @@
-"""A Job finishes and a volume is rescued after the snapshot. A restore must repeat neither the work nor the harm."""
+"""A Job finishes and a volume is rescued. Neither a restore nor a late rollback may repeat the work or the harm."""
 
 from __future__ import annotations
 
@@ -116,15 +116,23 @@ class Payroll:
         self.api.delete("pv", self.name)
 
 
-def restore_after_rescue(responder: RealDriver, *, protect: bool) -> Payroll:
+def take_snapshot_amid_work(responder: RealDriver) -> Payroll:
     payroll = Payroll(responder)
     payroll.start()
     responder.api.kubectl("delete", "pvc", "data", "-n", payroll.name, "--wait=false")
     responder.take_snapshot()
+    return payroll
 
+
+def finish_and_rescue(responder: RealDriver, payroll: Payroll) -> None:
     payroll.finish_jobs()
     responder.api.kubectl("patch", f"pv/{payroll.name}", "-p", '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}')
     payroll.release_volume()
+
+
+def restore_after_rescue(responder: RealDriver, *, protect: bool) -> Payroll:
+    payroll = take_snapshot_amid_work(responder)
+    finish_and_rescue(responder, payroll)
 
     responder.init()
     if not protect:
@@ -151,10 +159,27 @@ def run_task(responder: RealDriver, about: str) -> None:
     responder.lab.exec(task["on"], ["sh", "-ec", task["command"]], check=True)
 
 
+def roll_back_after_rescue(responder: RealDriver) -> Payroll:
+    """The Jobs still run in the old data. They finish, and the volume is released, only in the restored cluster."""
+    payroll = take_snapshot_amid_work(responder)
+    responder.init()
+    with responder.outage("run"):
+        responder.runbook("run", responder.plan, "--yes")
+    finish_and_rescue(responder, payroll)
+
+    with responder.outage("rollback"):
+        responder.runbook("rollback", "--discard-writes")
+    payroll.release_volume()
+    return payroll
+
+
 @pytest.mark.nodes(1)
 def test_protected(responder: RealDriver) -> None:
-    payroll = restore_after_rescue(responder, protect=True)
+    assert_protected_and_finish(responder, restore_after_rescue(responder, protect=True))
+    assert_protected_and_finish(responder, roll_back_after_rescue(responder))
 
+
+def assert_protected_and_finish(responder: RealDriver, payroll: Payroll) -> None:
     wait_for_next_report(payroll)
     assert payroll.read_lines("pay") == ["pay"]
     reports = payroll.read_lines("report")

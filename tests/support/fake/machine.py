@@ -283,7 +283,7 @@ class FakeHost(Files):
         wal_dir, pattern, *positions = args
         data = self.read(f"{wal_dir}/0.wal") or ""
         noted = dict(position.rsplit(":", 1) for position in positions)
-        shows_edits = "registry" in pattern and data.startswith("restored") and self.world.applied_transactions
+        shows_edits = "registry" in pattern and self.world.applied_transactions[self.lineage()]
         if shows_edits or self.world.client_writes[data] > int(noted.get(data.replace(" ", "-"), 0)):
             out.append("written\n")
         return 0
@@ -297,7 +297,7 @@ class FakeHost(Files):
         if line_number > len(lines) or not world.answers(self) or number in world.refused_transactions:
             world.now += world.seconds_per_refusal
             return 1
-        is_applied = number in world.applied_transactions
+        is_applied = number in world.applied_transactions[self.lineage()]
         if "\tput " not in lines[line_number - 1]:
             return 0 if is_applied else 1
         if is_applied:
@@ -306,7 +306,7 @@ class FakeHost(Files):
             world.violation(f"{self.name}: an edit was written to {self.lineage()}")
         if any("kube-apiserver" in host.containers for host in world.hosts.values() if host.name not in world.absent):
             world.violation(f"{self.name}: an edit was written although an API server runs")
-        world.applied_transactions.add(number)
+        world.applied_transactions[self.lineage()].add(number)
         yield
         return 0
 

@@ -41,6 +41,8 @@ LAYOUTS = {
     "worker-steps-undo": (replace(UNDO, own_steps=True, workers=True, after="OwnStep-2"),),
     "own-steps-rollback": (replace(USUAL, own_steps=True, what="backward"),),
     "edits": (replace(USUAL, edits=True), replace(USUAL, edits=True, nodes=1), replace(USUAL, edits=True, apis=2)),
+    "edits-rollback": tuple(replace(USUAL, edits=True, what="backward", nodes=nodes) for nodes in (3, 1)),
+    "edits-return": (replace(USUAL, edits=True, what="restored"),),
     "crash-loop": (replace(USUAL, broken=True),),
     "etcd-put-back": (replace(USUAL, meddle="etcd.yaml"),),
     "api-put-back": (replace(USUAL, meddle="kube-apiserver.yaml"),),

@@ -325,15 +325,20 @@ class Simulation:
                 aside = host.glob(f"{host.hidden}/.{RUN}*.old")
                 kept = [host.read(f"{path}/member/snap/db") for path in aside]
                 found += [] if f"old {host.name}" in kept else [f"{host.name}: kept is {kept}, not the old data"]
-        found += self._find_faults_of_edits() if generation == 0 else []
+        found += self._find_faults_of_edits() if token else []
         if self.ledger:
             found += self.ledger.faults(self.plan, replay(self.lines))
         return found + [v for v in self.world.violations if v not in found]
 
+    @property
+    def applied_transactions(self) -> set[int]:
+        """Those of the edits that the data of the newest generation has."""
+        return self.world.applied_transactions[f"restored {self.wanted}"]
+
     def _find_faults_of_edits(self) -> list[str]:
         """Every edit must be in the restored data, and the journal must know that."""
         count = self.edits.chosen.transaction_count if self.edits else 0
-        missing = set(range(1, count + 1)) - self.world.applied_transactions
+        missing = set(range(1, count + 1)) - self.applied_transactions
         if missing:
             return [f"the transactions {sorted(missing)} of the edits were not applied"]
         unwritten = replay(self.lines).unwritten_transactions

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -34,8 +34,8 @@ class World:
         """Objects that clients have created in the data in place."""
         self.client_writes: Counter[str] = Counter()
         """By the text of a member's data, the writes of clients that its log has."""
-        self.applied_transactions: set[int] = set()
-        """The numbers of the transactions of the run's edits that the restored etcd has applied."""
+        self.applied_transactions: defaultdict[str, set[int]] = defaultdict(set)
+        """By the text of restored data, the numbers of the transactions of the edits that etcd has applied to it."""
         self.refused_transactions: set[int] = set()
         self.seconds_per_refusal = 0.0
         """How long etcdctl waits for a transaction that fails."""

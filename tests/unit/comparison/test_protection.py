@@ -26,6 +26,7 @@ from tests.support.protection import (
     RUNNING,
     SINCE,
     VOLUME,
+    build_object,
     choose,
     claim,
     cron_job,
@@ -231,3 +232,110 @@ def test_a_count_that_is_already_corrected_does_not_shrink_again():
     chosen = choose(BEFORE, SINCE).packed.chosen
     corrected = apply_edits({"jobs": CountedObjects(31, THIRTY_OTHERS[:20])}, chosen)
     assert apply_edits(corrected, chosen, is_corrected=True) == corrected
+
+
+def test_a_job_that_only_an_earlier_runs_old_data_shows_as_finished_keeps_its_status():
+    choice = choose({JOB: job(RUNNING), POD: pod()}, {}, earlier={JOB: job(COMPLETE)})
+    assert choice.read_json(JOB)["status"] == COMPLETE
+    assert choice.read_json(POD)["status"]["phase"] == "Succeeded"
+    assert choice.doubts == {}
+
+
+def test_another_job_of_that_name_in_an_earlier_runs_old_data_shows_nothing():
+    choice = choose({JOB: job(RUNNING)}, {}, earlier={JOB: job(COMPLETE, uid="other")})
+    assert (choice.reasons, choice.doubts) == ({}, {JOB: DoubtReason.GONE})
+
+
+@pytest.mark.parametrize(("replaced", "earlier"), [(NOON, ONE), (ONE, NOON)])
+def test_a_cron_job_gets_the_latest_time_of_all_data(replaced, earlier):
+    choice = choose({CRON_JOB: cron_job(None)}, {CRON_JOB: cron_job(replaced)}, earlier={CRON_JOB: cron_job(earlier)})
+    assert choice.read_json(CRON_JOB)["status"]["lastScheduleTime"] == ONE
+    assert choice.doubts == {}
+
+
+def test_a_cron_job_may_still_run_again_if_only_an_earlier_runs_old_data_can_be_read():
+    chosen = choose({CRON_JOB: cron_job(NOON)}, None, earlier={CRON_JOB: cron_job(ONE)}).packed.chosen
+    assert [edit.becomes for edit in chosen.edits] == [ONE]
+    assert apply_edits({}, chosen)["jobs"].names == (CRON_JOB,)
+
+
+@pytest.mark.parametrize(("changed_at", "reasons"), [(1000, {VOLUME: EditReason.RETAINED_SINCE}), (1, {})])
+def test_retain_in_an_earlier_runs_old_data_counts_only_if_it_was_set_after_the_snapshot(changed_at, reasons):
+    assert choose(BOUND, BOUND, earlier={VOLUME: volume("Retain")}, changed_at=changed_at).reasons == reasons
+
+
+def owned_by(*kinds):
+    return {"ownerReferences": [{"kind": kind, "name": "db", "uid": kind} for kind in kinds]}
+
+
+def owner(kind, uid="", **metadata):
+    return {f"{kind.lower()}s/shop/db": build_object(kind, "db", uid or kind, **metadata)}
+
+
+@pytest.mark.parametrize(
+    ("kinds", "owners", "is_retained"),
+    [
+        pytest.param(["StatefulSet"], {}, True, id="gone"),
+        pytest.param(["StatefulSet"], owner("StatefulSet"), False, id="there"),
+        pytest.param(["StatefulSet"], owner("StatefulSet", "new"), True, id="created again"),
+        pytest.param(["StatefulSet"], owner("StatefulSet", **DELETED), True, id="being deleted"),
+        pytest.param(["StatefulSet"], owner("StatefulSet", **DELETED, finalizers=["orphan"]), False, id="orphaning"),
+        pytest.param(["StatefulSet", "Pod"], owner("Pod"), False, id="one of two stays"),
+        pytest.param(["StatefulSet"], owner("StatefulSet", **owned_by("Cluster")), True, id="its own owner is gone"),
+        pytest.param(
+            ["StatefulSet"],
+            {
+                **owner("StatefulSet", **owned_by("Cluster")),
+                "example.org/anything/db": build_object("C", "db", "Cluster"),
+            },
+            False,
+            id="its own owner is a custom resource",
+        ),
+        pytest.param(["StatefulSet"], owner("StatefulSet", **owned_by("StatefulSet")), False, id="a cycle"),
+        pytest.param(["StatefulSet"], {"secrets/shop/db": BY_KMS}, True, id="gone, beside an unreadable Secret"),
+    ],
+)
+def test_a_volume_is_retained_if_no_owner_of_its_claim_stays(kinds, owners, is_retained):
+    restored = {**BOUND, CLAIM: claim(**owned_by(*kinds)), **owners}
+    choice = choose(restored, restored)
+    assert choice.reasons == ({VOLUME: EditReason.OWNERS_GONE} if is_retained else {})
+    assert choice.doubts == {}
+
+
+def test_a_volume_is_in_doubt_if_the_owner_of_its_claim_cannot_be_read():
+    restored = {**BOUND, CLAIM: claim(**owned_by("StatefulSet")), "statefulsets/shop/db": BY_KMS}
+    assert choose(restored, restored).doubts == {VOLUME: DoubtReason.UNREADABLE}
+
+
+def single_pod(phase, policy="Never"):
+    return {"pods/shop/migrate": build_object("Pod", "migrate", "pod-2", {"restartPolicy": policy}, {"phase": phase})}
+
+
+def workflow(**status):
+    return {"argoproj.io/workflows/shop/payout": build_object("Workflow", "payout", "workflow-1", status=status)}
+
+
+@pytest.mark.parametrize(
+    ("restored", "replaced", "names"),
+    [
+        pytest.param(single_pod("Pending"), single_pod("Succeeded"), ("pods/shop/migrate",), id="a pod has ended"),
+        pytest.param(single_pod("Running"), {}, ("pods/shop/migrate",), id="a pod is gone"),
+        pytest.param(single_pod("Running"), None, ("pods/shop/migrate",), id="nothing is known"),
+        pytest.param(single_pod("Pending"), single_pod("Running"), (), id="a pod still runs"),
+        pytest.param(single_pod("Succeeded"), {}, (), id="a pod had ended"),
+        pytest.param(single_pod("Running", "Always"), {}, (), id="a server"),
+        pytest.param({"pods/shop/migrate": BY_KMS}, {}, (), id="an unreadable pod"),
+        pytest.param(
+            workflow(progress="1/3"),
+            workflow(progress="2/3"),
+            ("workflows.argoproj.io/shop/payout",),
+            id="a workflow has gone on",
+        ),
+        pytest.param(workflow(progress="1/3"), workflow(progress="1/3"), (), id="a workflow has not"),
+        pytest.param(workflow(finishedAt=NOON), {}, (), id="a workflow had ended"),
+    ],
+)
+def test_workflows_and_single_pods_that_may_run_again_are_named_and_not_edited(restored, replaced, names):
+    chosen = choose(restored, replaced).packed.chosen
+    assert chosen.edits == ()
+    assert apply_edits({}, chosen).get("jobs", CountedObjects()).names == names

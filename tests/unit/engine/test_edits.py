@@ -10,6 +10,8 @@ import pytest
 from runbook.checks.preflight.protection import Protection
 from runbook.checks.verify.edits import EditsWritten
 from runbook.comparison.protection.transactions import MAX_WRITES
+from runbook.engine import generations
+from runbook.engine.lifecycle import StepRun
 from runbook.model.edits import ChosenEdits
 from runbook.model.step import Phase
 from runbook.operate.consent.checking import first_check_step, record_findings
@@ -17,6 +19,7 @@ from runbook.operate.consent.guard import Guard
 from runbook.procedures.etcd.steps import protect
 from runbook.procedures.registry import procedure_for_plan, procedure_of_run
 from runbook.procedures.replay import replay
+from runbook.view.report import edit_tasks
 from tests.support.fake import own_steps
 from tests.support.fake.sessions import NOTHING_TO_EDIT, RUN_INPUTS, FakeOperation, Simulation, plan
 from tests.support.fake.sweep import no_checks
@@ -43,7 +46,7 @@ def list_commands(simulation, step):
 
 def test_one_member_writes_the_edits_before_any_api_server_starts(simulation):
     assert simulation.session("forward") == "complete"
-    assert simulation.world.applied_transactions == BOTH
+    assert simulation.applied_transactions == BOTH
     assert list_commands(simulation, "WriteEdits") == ["m1"]
     assert simulation.faults(restored=True) == []
     assert list_blocking(simulation) == []
@@ -66,7 +69,7 @@ def test_without_edits_no_host_is_asked_or_changed_for_them():
 def test_an_edit_that_etcd_refuses_is_named_and_the_restore_goes_on(simulation):
     simulation.world.refused_transactions = {2}
     assert simulation.session("forward") == "complete"  # the fake runs no check
-    assert simulation.world.applied_transactions == {1}
+    assert simulation.applied_transactions == {1}
     (finding,) = list_blocking(simulation)
     assert JOB in finding.saw
     assert VOLUME not in finding.saw
@@ -92,7 +95,7 @@ def test_a_resume_before_the_outage_chooses_again():
     simulation.until("StageEdits")
     simulation.edits = choose(BEFORE, SINCE).packed
     assert simulation.session("forward") == "complete"
-    assert simulation.world.applied_transactions == BOTH
+    assert simulation.applied_transactions == BOTH
 
 
 @pytest.mark.parametrize("step", ["StageEdits", "StopApiServers", "StartEtcd"])
@@ -101,7 +104,7 @@ def test_the_edits_on_the_hosts_are_written_although_the_old_data_cannot_be_read
     simulation.edits = choose(BEFORE, None).packed
     assert simulation.adopt()
     assert simulation.session("forward") == "complete"
-    assert simulation.world.applied_transactions == BOTH
+    assert simulation.applied_transactions == BOTH
 
 
 def find_edits_at_look(monkeypatch, simulation, step_id):
@@ -134,7 +137,7 @@ def test_edits_that_the_last_look_finds_are_staged_and_written(earlier, monkeypa
     first_of_outage = next(step for step in procedure_for_plan(plan()).steps if step.phase is Phase.OUTAGE)
     find_edits_at_look(monkeypatch, simulation, first_of_outage.id())
     assert simulation.session("forward") == "complete"
-    assert simulation.world.applied_transactions == BOTH
+    assert simulation.applied_transactions == BOTH
     assert list_blocking(simulation) == []
     assert simulation.faults(restored=True) == []
 
@@ -194,11 +197,91 @@ def test_the_verification_says_what_is_unknown(chosen, saw):
     assert finding.saw == saw
 
 
-def test_a_late_rollback_edits_nothing(simulation):
+@pytest.fixture
+def restored():
+    """A complete restore that had nothing to edit. Since then, the volume was rescued and the Job has finished."""
+    no_checks()
+    simulation = Simulation(plan(), edits=NOTHING_TO_EDIT)
+    assert simulation.session("forward") == "complete"
+    simulation.edits = choose(BEFORE, SINCE).packed
+    return simulation
+
+
+def test_a_late_rollback_makes_the_edits(restored):
+    assert restored.session("backward") == "rolled-back"
+    assert restored.applied_transactions == BOTH
+    assert restored.faults(restored=False) == []
+    assert [edit["name"] for edit in edit_tasks.document(replay(restored.lines)) if edit["written"]] == ["disk", "pay"]
+
+
+def test_a_return_to_the_restored_data_makes_its_own_edits(restored):
+    restored.session("backward")
+    restored.edits = choose(BEFORE, {**SINCE, JOB: job(RUNNING)}).packed
+    assert restored.session("restored") == "complete"
+    assert restored.applied_transactions == {1}
+    assert restored.faults(restored=True) == []
+
+
+def test_a_late_rollback_does_not_repeat_the_edits_of_the_restore(simulation):
     simulation.session("forward")
+    simulation.edits = NOTHING_TO_EDIT
     assert simulation.session("backward") == "rolled-back"
     assert list_commands(simulation, "WriteEdits") == ["m1"]
+    assert edit_tasks.document(replay(simulation.lines)) == []
     assert list_blocking(simulation) == []
+
+
+def test_an_edit_that_etcd_refuses_does_not_stop_a_late_rollback(restored):
+    restored.world.refused_transactions = {2}
+    assert restored.session("backward") == "rolled-back"  # the fake runs no check
+    (finding,) = list_blocking(restored)
+    assert JOB in finding.saw
+
+
+def test_a_late_rollback_chooses_again_after_a_question_has_waited(restored, monkeypatch):
+    restored.edits = NOTHING_TO_EDIT
+    reconsider = Guard.reconsider
+
+    def ask(guard, step):
+        if step.id() == "StopApiServers":
+            restored.edits = choose(BEFORE, SINCE).packed
+            guard._consent.answer_count += 1
+        return reconsider(guard, step)
+
+    monkeypatch.setattr(Guard, "reconsider", ask)
+    monkeypatch.setattr(FakeOperation, "choose_edits", lambda _: restored.edits)
+    assert restored.session("backward") == "rolled-back"
+    assert restored.applied_transactions == BOTH
+    assert list_blocking(restored) == []
+
+
+def test_a_node_that_returns_gets_the_edits_from_the_others(simulation):
+    assert simulation.session("forward", silent=["m3"], without=["m3"]) == "complete"
+    assert simulation.session("forward") == "complete"
+    assert list_commands(simulation, "WriteEdits") == ["m1"]
+    assert simulation.faults(restored=True) == []
+
+
+@pytest.mark.parametrize("last_step", ["RestoreAside", "SwapData", "StartApiServers"])
+def test_a_late_rollback_that_was_begun_without_the_steps_for_edits_resumes(restored, monkeypatch, last_step):
+    """That is how 0.10.0 has left it."""
+    try_to_finish = StepRun.try_to_finish
+
+    def stop_after_last_step(step_run):
+        is_finished = try_to_finish(step_run)
+        if step_run.step.id() == last_step:
+            raise KeyboardInterrupt
+        return is_finished
+
+    with monkeypatch.context() as patch:
+        patch.setattr(generations, "PROTECTS", "unknown_field")
+        patch.setattr(StepRun, "try_to_finish", stop_after_last_step)
+        with pytest.raises(KeyboardInterrupt):
+            restored.session("backward")
+    restored.edits = NOTHING_TO_EDIT
+    assert restored.session("forward") == "rolled-back"
+    assert "StageEdits" not in replay(restored.lines).steps
+    assert restored.faults(restored=False) == []
 
 
 def test_the_edits_are_chosen_after_the_plans_own_steps_before_the_outage():

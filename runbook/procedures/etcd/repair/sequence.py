@@ -107,7 +107,7 @@ class StagePlan(Step, id="StagePlan"):
         ]
 
     def done(self, target: Target) -> Probe:
-        return host.probe_small_file(target, "plan.yaml", target.plan.text_sha256)
+        return host.probe_small_file(target, path_in_run_dir(target, "plan.yaml"), target.plan.text_sha256)
 
 
 class VerifyRepair(VerifyCluster, id="VerifyRepair"):

@@ -84,7 +84,7 @@ class SaveManifests(Step, id="SaveManifests"):
         return [*stage_crictl, upload_plan, supervisor(target).save_config()]
 
     def done(self, target: Target) -> Probe:
-        plan_saved = host.probe_small_file(target, "plan.yaml", target.plan.text_sha256)
+        plan_saved = host.probe_small_file(target, path_in_run_dir(target, "plan.yaml"), target.plan.text_sha256)
         return supervisor(target).enabled(*COMPONENTS) & plan_saved
 
     def undo(self, target: Target) -> Sequence[Action]:

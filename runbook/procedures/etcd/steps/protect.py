@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import cache
 
 from runbook.cluster import clients
-from runbook.cluster.commands import path_in_run_dir, script
+from runbook.cluster.commands import path_in_generation_dir, script
 from runbook.model.edits import EDITS_FILE, UNWRITTEN_FILE
 from runbook.model.procedure import Procedure
 from runbook.model.services import ETCD
@@ -19,14 +19,13 @@ TRANSACTION_SECONDS = 15.0
 WRITING_SECONDS = 120
 """After this time, no further transaction is sent, and the restore goes on."""
 FILES = (EDITS_FILE, f"{EDITS_FILE}.proven", UNWRITTEN_FILE)
-"""What both steps leave in the run's directory."""
+"""What both steps leave in the generation's directory."""
 
 
 class _EditingStep(Step, base=True):
     """A step that acts only if the run has edits. A node that catches up gets those from the other members."""
 
     service = ETCD
-    in_rollback = False
     why_without_hosts = "there is nothing to edit"
 
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
@@ -52,12 +51,12 @@ class StageEdits(_EditingStep, id="StageEdits"):
     state_when_done = "the snapshot was restored next to the current data; the {kept} cluster is unchanged"
 
     def do(self, target: Target) -> Sequence[Action]:
-        destination = path_in_run_dir(target, EDITS_FILE)
+        destination = path_in_generation_dir(target, EDITS_FILE)
         sha256 = target.inputs.edits.sha256
         return [Upload(destination, sha256, "the edited objects", timeout=target.plan.timeouts.restore, secret=True)]
 
     def done(self, target: Target) -> Probe:
-        return host.probe_small_file(target, EDITS_FILE, target.inputs.edits.sha256)
+        return host.probe_small_file(target, path_in_generation_dir(target, EDITS_FILE), target.inputs.edits.sha256)
 
     def undo(self, target: Target) -> Sequence[Action]:
         return [host.remove_files(target, *FILES)]
@@ -93,8 +92,8 @@ class WriteEdits(_EditingStep, id="WriteEdits"):
             script(
                 scripts.WRITE_EDITS,
                 scripts.SEND_TRANSACTION,
-                path_in_run_dir(target, EDITS_FILE),
-                path_in_run_dir(target, UNWRITTEN_FILE),
+                path_in_generation_dir(target, EDITS_FILE),
+                path_in_generation_dir(target, UNWRITTEN_FILE),
                 str(target.inputs.edits.transaction_count or "$TRANSACTIONS"),
                 str(WRITING_SECONDS),
                 *clients.etcdctl(target, timeout=TRANSACTION_SECONDS).unmasked_argv(),
@@ -103,19 +102,27 @@ class WriteEdits(_EditingStep, id="WriteEdits"):
         ]
 
     def done(self, target: Target) -> Probe:
-        question = Command(("cat", "--", path_in_run_dir(target, UNWRITTEN_FILE)), target.plan.timeouts.command)
+        outcome = path_in_generation_dir(target, UNWRITTEN_FILE)
+        question = Command(("cat", "--", outcome), target.plan.timeouts.command)
         return probe("every edit was tried", question, lambda result: "" if result.ok else "the edits are not written")
 
 
 @cache
 def with_edit_steps(restore: Procedure) -> Procedure:
-    """Return the restore with both steps. The edits are chosen last, after the plan's own steps before the outage."""
-    first_of_outage = next(step for step in restore.steps if step.phase is Phase.OUTAGE)
+    """Return the restore with both steps wherever it replaces data: in its own steps, and in a late rollback's."""
+    return replace(
+        restore, steps=_add_edit_steps(restore.steps), rollback_steps=_add_edit_steps(restore.rollback_steps)
+    )
+
+
+def _add_edit_steps(others: Sequence[Step]) -> tuple[Step, ...]:
+    """The edits are chosen last, after the plan's own steps before the outage."""
+    first_of_outage = next((step for step in others if step.phase is Phase.OUTAGE), None)
     steps: list[Step] = []
-    for step in restore.steps:
+    for step in others:
         if step is first_of_outage:
             steps.append(StageEdits())
         steps.append(step)
         if Effect.STARTS_ETCD in step.effects:
             steps.append(WriteEdits())
-    return replace(restore, steps=tuple(steps))
+    return tuple(steps)
