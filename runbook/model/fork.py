@@ -9,7 +9,7 @@ the end of an earlier branch, so it brings that branch's writes back without a r
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import cached_property
 from typing import NamedTuple
@@ -108,6 +108,8 @@ class Forks:
     """The oldest first."""
     peer_urls: frozenset[str] = frozenset()
     unused: tuple[UnusedRecord, ...] = ()
+    unconfirmed: tuple[Fork, ...] = ()
+    """Those of the recorded forks that only a store knows, although its files must be signed. Records never are."""
 
     @classmethod
     def for_members(cls, peer_urls_by_member: Iterable[Iterable[str]]) -> Forks:
@@ -119,7 +121,18 @@ class Forks:
         own = [fork for fork in forks if fork.in_place or fork.happened_on(self.peer_urls)]
         by_id = {(fork.run, fork.generation): fork for fork in (*own, *self.recorded)}
         in_order = sorted(by_id.values(), key=lambda fork: (fork.at, fork.first_revision))
-        return Forks(tuple(in_order), self.peer_urls, tuple(dict.fromkeys((*self.unused, *unused))))
+        return replace(self, recorded=tuple(in_order), unused=tuple(dict.fromkeys((*self.unused, *unused))))
+
+    def doubting_those_beyond(self, known: Forks) -> Forks:
+        """Return these forks, of which those that ``known`` lacks are unconfirmed."""
+        further = (fork for fork in self.recorded if fork not in known.recorded)
+        return replace(self, unconfirmed=(*self.unconfirmed, *further))
+
+    @property
+    def confirmed(self) -> Forks:
+        """These forks without the unconfirmed ones."""
+        recorded = tuple(fork for fork in self.recorded if fork not in self.unconfirmed)
+        return replace(self, recorded=recorded, unconfirmed=())
 
     def find_cut(self, data: DataPoint) -> Cut | None:
         """Return where this data's branch was cut; None if nothing on record has ended that branch.

@@ -664,6 +664,8 @@ class RestorePlan(Plan):
     readdress: tuple[Move, ...] = field(default=(), metadata=key("spec.restore.readdress"))
     steps: tuple[OwnStep, ...] = ()
     endpoint: str = ""
+    own_store: StoreLocation | None = field(default=None, compare=False)
+    """The store that the plan's file names, if ``--snapshot`` has replaced its source. Only the journal keeps it."""
     forks: Forks = field(default=NO_FORKS, compare=False)
     """Before ``?latest`` chooses: the forks that this machine and the hosts have on record."""
 

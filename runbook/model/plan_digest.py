@@ -13,7 +13,7 @@ from runbook.model.repairs import repairs_for_journal
 _FILE_FIELDS = "file text directory snapshot_option is_from_own_file"
 _LEFT_OUT: dict[type, str] = {
     model.Plan: _FILE_FIELDS,
-    model.RestorePlan: f"{_FILE_FIELDS} forks",
+    model.RestorePlan: f"{_FILE_FIELDS} own_store forks",
     # Repairs count as the journal has them.
     model.RepairPlan: f"{_FILE_FIELDS} triage_plan triage_snapshot deleted_objects repair",
     model.IgnoredCheck: "reason",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from runbook import __version__
+from runbook.base.plain_data import to_plain
 from runbook.guidance.stakes import ACCEPTED_STAKES_KEY
 from runbook.model.edits import PROTECTS
 from runbook.model.plan import Plan, RestorePlan
@@ -18,6 +19,7 @@ from runbook.runs import program_source
 from runbook.runs.run_history import (
     EXCLUDED_NODES_FIELD,
     IGNORED_CHECKS,
+    OWN_STORE,
     RECOVERED,
     SNAPSHOT_GIVEN,
     SNAPSHOT_STAMP,
@@ -96,6 +98,8 @@ def _snapshot_fields(plan: Plan) -> dict[str, object]:
         fields[PROTECTS] = True
     if plan.snapshot_option:
         fields[SNAPSHOT_GIVEN] = True
+    if plan.own_store:
+        fields[OWN_STORE] = to_plain(plan.own_store)
     if plan.snapshot.store:
         fields[STORE_SNAPSHOT_URL_FIELD] = plan.snapshot.display_name
     if plan.snapshot.stamp:

@@ -16,7 +16,7 @@ from runbook.base.files import decode_text
 from runbook.model.backup_plan import Backup
 from runbook.model.drill_plan import Drill
 from runbook.model.fleet_plan import Inventory
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, StoreLocation
 from runbook.planfile import (
     backup,
     destinations,
@@ -108,7 +108,19 @@ def load_with_warnings(
     started = started or base is not None
     values, plan_warnings = _validate_plan(data, path, RESTORE, REPAIR, started=started, snapshot=snapshot)
     plan = _build_at(values, path, snapshot_option.text_with_source(data, snapshot), base)
-    return replace(plan, snapshot_option=snapshot), plan_warnings
+    return replace(
+        plan.as_restore, snapshot_option=snapshot, own_store=_find_own_store(data, path, base)
+    ), plan_warnings
+
+
+def _find_own_store(data: bytes, path: Path, base: Path | None) -> StoreLocation | None:
+    """Return the store of the source that a plan's text names. A plan may be valid only with ``--snapshot``."""
+    try:
+        values, _ = _validate_plan(data, path, RESTORE, started=True)
+        source = _build_at(values, path, data, base).as_restore.snapshot
+    except PlanErrors:
+        return None
+    return (source.base or source).store
 
 
 def load_backup(path: Path) -> tuple[Backup, tuple[Problem, ...]]:

@@ -45,7 +45,7 @@ NAME_FIELDS = (
     "key",
     "check",
 )
-PATH_AND_OWNER_FIELDS = ("plan_file", "plan_base", "file", "base", "holder", "owner", "version")
+PATH_AND_OWNER_FIELDS = ("plan_file", "plan_base", "plan_store", "file", "base", "holder", "owner", "version")
 TOOL_CHECKSUM_FIELDS = ("etcdctl_sha256", "etcdutl_sha256", "crictl_sha256")
 CHECKSUM_FIELDS = ("plan_digest", "plan_sha256", "sha256", "snapshot_sha256", *TOOL_CHECKSUM_FIELDS, "preview_digest")
 GENERATION_FIELDS = ("back_to", "shared", "token", "source", "cut")

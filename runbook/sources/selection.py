@@ -135,8 +135,13 @@ def find(
 
 
 def read_forks(store: Store, listed: catalogue.Catalogue, known: Forks = NO_FORKS) -> Forks:
-    """Return the ``known`` forks, and those that the store has on record. Raises StoreTrouble."""
-    return fork_records.add_records(known, store, listed.fork_records)
+    """Return the ``known`` forks, and those that the store has on record. Raises StoreTrouble.
+
+    If the store requires signatures, its further forks are unconfirmed. That needs a caller which knows the members,
+    and so could ask them. Any other one restores no cluster, and names what it passes over.
+    """
+    forks = fork_records.add_records(known, store, listed.fork_records)
+    return forks.doubting_those_beyond(known) if store.signed_by and known.peer_urls else forks
 
 
 def read_past_given_up(store: Store, listed: catalogue.Catalogue, forks: Forks, now: datetime) -> catalogue.Catalogue:
@@ -201,6 +206,7 @@ def _choose(
     newest = good[0]
     require_no_gap(store, listed, newest, reference.moment)
     _require_no_newer_unsigned(store, listed, store_files, newest, reference.moment)
+    signatures.require_confirmed(store, forks, partial(_find_newest_kept, store, listed, now, cluster))
     warnings = (*warn_of_given_up(given_up, newest.taken_at.timestamp()), *warn_of_unused_records(forks))
     selected = SelectedSnapshot(newest.name, newest, newest.stored.size, newest.taken_at, listed, forks=forks)
     if not store_files:
@@ -212,6 +218,13 @@ def _choose(
             _select_foreign(choice.chosen.backup.entry, choice), listing=listed, overtaken=newest, forks=forks
         )
     return replace(selected, warnings=choice.warnings())
+
+
+def _find_newest_kept(store: Store, listed: catalogue.Catalogue, now: datetime, cluster: str, forks: Forks) -> str:
+    """Return the URL of the newest snapshot that these forks have not given up; "" if there is none."""
+    usable = find_usable(store, read_past_given_up(store, listed, forks, now), None, now, cluster)
+    kept = (sidecar for sidecar in usable if not judge_by_forks(store, sidecar, forks).withheld)
+    return next((store_file_url(store.url, sidecar.name) for sidecar in kept), "")
 
 
 def _require_no_newer_unsigned(

@@ -3,20 +3,24 @@
 The requirement belongs to the opened store (``Store.signed_by``), so no command can read that store without it. The
 catalogue counts no unsigned snapshot as good, ``StoreFiles`` offers no other tool's backup, and a log ends at its first
 unsigned segment. This module keeps a choice from silently passing over such a file, or from taking it by name.
+The record of a fork has no signature at all, so it changes a choice only if a host or a journal confirms it.
 """
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 
+from runbook.model.fork import Forks
 from runbook.model.snapshot_url import accepting_unsigned
 from runbook.planfile.sources import store_file_url
+from runbook.sources.copies.given_up import AllGivenUp
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue, CatalogueItem
 from runbook.stores.cluster_names import all_names_of
+from runbook.stores.fork_records import name_in_store
 from runbook.stores.sidecar import NOT_SIGNED, Sidecar, is_signed
 
 
@@ -28,8 +32,40 @@ class Unsigned(StoreTrouble):
         accepted = accepting_unsigned(unsigned_source or store_file_url(store.url, name))
         self.offers = {signed_source: "takes the newest signed data"} if signed_source else {}
         self.offers[accepted] = "takes the unsigned data, so use it only if you know who has stored that file"
-        choices = [f"--snapshot {shlex.quote(source)} {note}" for source, note in self.offers.items()]
-        super().__init__(f"{self.url} is {NOT_SIGNED}, so it may be forged", "; ".join(choices))
+        super().__init__(f"{self.url} is {NOT_SIGNED}, so it may be forged", _describe_offers(self.offers))
+
+
+class Unconfirmed(Unsigned):
+    """Only a record that nothing confirms decides between two sources. Both are signed."""
+
+    def __init__(self, store: Store, forks: Forks, with_record: str, without_record: str) -> None:
+        fork = forks.unconfirmed[-1]
+        self.url = f"{store.url}/{name_in_store(fork)}"
+        self.offers = {with_record: "takes the data that the record leads to, so use it if the record is true"}
+        if without_record:
+            self.offers[without_record] = "takes the data that is chosen without the record"
+        what = (
+            f"{self.url} says that {fork.describe_effect()}. That changes which data is the latest, but such a record "
+            "has no signature, and neither a host nor a run on this machine confirms it"
+        )
+        StoreTrouble.__init__(self, what, _describe_offers(self.offers))
+
+
+def _describe_offers(offers: Mapping[str, str]) -> str:
+    return "; ".join(f"--snapshot {shlex.quote(source)} {note}" for source, note in offers.items())
+
+
+def require_confirmed(store: Store, forks: Forks, choose: Callable[[Forks], str]) -> None:
+    """Raise Unconfirmed if the unconfirmed records change the choice. ``choose`` returns a source that is pinned."""
+    if not forks.unconfirmed:
+        return
+    with_record = choose(forks)
+    try:
+        without_record = choose(forks.confirmed)
+    except AllGivenUp:
+        without_record = ""
+    if with_record != without_record:
+        raise Unconfirmed(store, forks, with_record, without_record)
 
 
 def require_signed(store: Store, name: str, sidecar: Sidecar | None) -> None:

@@ -420,6 +420,9 @@ def _find_bases_of_any_tool(
         return iter(own_bases)
     require_no_newer_unsigned(base, listed, shelf)
     _require_signed_end(base)
+    signatures.require_confirmed(
+        store, shelf.forks, lambda forks: find_bases(store, cluster, "", listed=listed, known=forks)[0].pinned_url
+    )
     usable = find_usable(store, listed, None, now, cluster)
     good = [one for one in usable if one == base.sidecar or not judge_by_forks(store, one, shelf.forks).withheld]
     choice = rank_with_own(shelf, good, base.copy_at(end) if end else None, needs_bundle=needs_bundle)

@@ -1,4 +1,4 @@
-"""Write a run's record of its forks to the hosts, and to the store of its source.
+"""Write a run's record of its forks to the hosts, and to the stores of its source and of its plan.
 
 This happens after the outage, in other threads and over connections of their own. No failure changes the run's outcome.
 """
@@ -12,13 +12,16 @@ from functools import partial
 
 from runbook.base.background import run_in_thread
 from runbook.base.debug_log import logger
+from runbook.base.plain_data import from_plain
 from runbook.base.text import duration
+from runbook.base.untrusted import ParseError
 from runbook.base.waits import WAITS
 from runbook.engine.run_handle import RunHandle
 from runbook.model.events import Event
 from runbook.model.fork import Fork
 from runbook.model.plan import Node, Plan, StoreLocation
 from runbook.operate.forks.from_journal import list_forks_of_run
+from runbook.runs.run_history import OWN_STORE, RunHistory
 from runbook.stores import fork_records
 from runbook.stores.base import AlreadyThere, StoreTrouble
 from runbook.stores.host import HostStore
@@ -46,8 +49,7 @@ class ForkRecorder:
         for node in plan.nodes:
             if node.name not in history.absent:
                 self._writes[node.name] = run_in_thread(partial(_write_to_host, node, plan, forks))
-        source = plan.as_restore.snapshot
-        if location := (source.base or source).store:
+        for location in _list_stores(plan, history):
             self._writes[location.url] = run_in_thread(partial(_write_to_store, location, plan, forks))
 
     def wait(self) -> None:
@@ -57,6 +59,15 @@ class ForkRecorder:
         for place, write in writes.items():
             if failure := _describe_failure(write):
                 self._active_run.journal.append(Event.UNRECORDED, {"place": place, "said": failure})
+
+
+def _list_stores(plan: Plan, history: RunHistory) -> list[StoreLocation]:
+    """Return the store of the run's source, and the one whose place ``--snapshot`` has taken."""
+    source = plan.as_restore.snapshot
+    stores = [(source.base or source).store]
+    with contextlib.suppress(ParseError):  # a journal may have come from a host
+        stores.insert(0, from_plain(StoreLocation | None, history.header.get(OWN_STORE), []))
+    return list({store.url: store for store in stores if store}.values())
 
 
 def _write_to_host(node: Node, plan: Plan, forks: Sequence[Fork]) -> None:

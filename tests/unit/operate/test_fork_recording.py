@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import threading
 from dataclasses import replace
 from types import SimpleNamespace
@@ -9,8 +10,9 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.model.events import Event
+from runbook.operate import run_header
 from runbook.operate.forks import recording
-from runbook.planfile.load import load
+from runbook.planfile.load import load, load_with_warnings
 from runbook.stores import fork_records
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore
@@ -28,12 +30,19 @@ def history(tmp_path, monkeypatch):
     return History(tmp_path)
 
 
-def record(history):
-    """Let a run write its record, and return the lines that this adds to its journal."""
+def record(history, snapshot=""):
+    """Let a run write its record, and return the lines that this adds to its journal.
+
+    The run has only its copy of the plan and its journal, as after `resume` or `adopt`.
+    """
     lines = []
+    typed_plan, _ = load_with_warnings(history.plan(), snapshot=snapshot)
+    copy = history.shelf.path.parent / "copy-of-the-run.yaml"
+    copy.write_bytes(typed_plan.text)
+    header = json.loads(json.dumps(run_header._snapshot_fields(typed_plan)))
     run = SimpleNamespace(
-        approved_plan=load(history.plan()),
-        history=SimpleNamespace(absent={}),
+        approved_plan=load(copy),
+        history=SimpleNamespace(absent={}, header=header),
         journal=SimpleNamespace(append=lambda event, fields: lines.append((event, fields["place"]))),
     )
     recorder = recording.ForkRecorder(run, has_real_hosts=True)
@@ -47,6 +56,35 @@ def test_the_record_goes_beside_the_snapshots_and_reads_back_whole(history):
     assert record(history) == []
     (path,) = history.shelf.path.glob("*.fork.json")
     assert fork_records.parse_record(path.read_bytes()) == [FORK]
+
+
+@pytest.mark.parametrize("source", ["/backups/good.db", "member://freshest", "file:///another/store?latest"])
+def test_the_plans_store_gets_the_record_whatever_the_source(history, source):
+    history.save(1)
+    record(history, source)
+    (path,) = history.shelf.path.glob("*.fork.json")
+    assert fork_records.parse_record(path.read_bytes()) == [FORK]
+
+
+def test_the_plans_store_gets_a_further_record_for_each_late_rollback(history, monkeypatch):
+    history.save(1)
+    forks = [FORK, replace(FORK, generation=1), replace(FORK, generation=2)]
+    for count in (1, 2, 3):
+        monkeypatch.setattr(recording, "list_forks_of_run", lambda *_, count=count: forks[:count])
+        assert record(history, "/backups/good.db") == []
+        path = history.shelf.path / fork_records.name_in_store(forks[count - 1])
+        assert fork_records.parse_record(path.read_bytes()) == forks[:count]
+
+
+def test_a_second_restore_adds_its_record_to_that_of_the_first(history, monkeypatch):
+    history.save(1)
+    record(history)
+    monkeypatch.setattr(recording, "list_forks_of_run", lambda *_: [replace(FORK, run="prod-2")])
+    record(history, "/backups/good.db")
+    assert sorted(path.name for path in history.shelf.path.glob("*.fork.json")) == [
+        "prod-1.fork.json",
+        "prod-2.fork.json",
+    ]
 
 
 def test_a_directory_of_another_tool_gets_no_record(history):

@@ -16,6 +16,7 @@ from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.members.followed import segment
 from runbook.model.plan import RepairPlan, StoreLocation
 from runbook.model.step import RunInputs
+from runbook.operate.forks.known import with_known_forks
 from runbook.operate.snapshots.readable_copy import StoreAccess, readable_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile import snapshot_option
@@ -29,7 +30,7 @@ from runbook.view.preview.closing_rows import list_warnings
 from runbook.view.report import document, markdown
 from tests.support import journal_lines
 from tests.support.backup_plan import make_backup_plan
-from tests.support.forks import make_fork, write_record
+from tests.support.forks import BUMP, make_fork, write_record
 from tests.support.journal_lines import HEADER
 from tests.support.journalled_findings import finding_line
 from tests.support.local_copies import with_copies
@@ -248,6 +249,59 @@ def test_an_unsigned_record_of_a_fork_hides_no_signed_snapshot_in_silence(histor
     with local_snapshot(load(plan), "again", None) as fetched:
         (warning,) = (warning for warning in fetched.snapshot.warnings if warning.id == GIVEN_UP)
     assert newest.name in warning.do
+
+
+def restore_knowing(plan, *confirmed):
+    """Fetch as a run does, which has asked the hosts and this machine's journals for their forks."""
+    loaded = with_known_forks(load(plan), ())
+    with local_snapshot(replace(loaded, forks=loaded.forks.add(confirmed)), f"runbook run {plan}", None) as fetched:
+        report = fetched.snapshot.recovery_report
+        return report.base if report else fetched.snapshot.name
+
+
+@pytest.mark.parametrize("selector", ["latest", "latest=verified"])
+def test_an_unconfirmed_record_does_not_choose_and_either_source_can_be_restored(history, selector):
+    older = history.save(3)
+    newest = history.save(1, revision=REVISION + 9)
+    record = write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
+    plan = history.plan(f"{history.shelf.url}?{selector}", **history.signed)
+    with pytest.raises(Refused, match=record.name) as refusal:
+        restore_knowing(plan)
+    offered = [shlex.split(step.command)[-1] for step in refusal.value.next]
+    assert [source.rpartition("/")[2] for source in offered] == [older.name, newest.name]
+    assert restore(plan, offered[0]) == older.name
+
+
+def test_an_unconfirmed_record_does_not_cut_a_signed_log(history):
+    history.ship(history.save(3), [2.5, 2])
+    write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
+    with pytest.raises(Refused, match="confirms") as refusal:
+        restore_knowing(history.plan(**history.signed))
+    assert len({step.command for step in refusal.value.next}) == 2
+
+
+@pytest.mark.parametrize("selector", ["latest", "latest=verified"])
+def test_an_unconfirmed_rollback_does_not_bring_back_what_a_confirmed_restore_gave_up(history, selector):
+    history.save(3)
+    history.save(1, revision=REVISION + 9)
+    confirmed = make_fork(REVISION, hours_ago=0.5)
+    write_record(history.shelf.path, confirmed, make_fork(REVISION + 9, hours_ago=0.2, first=3 * BUMP, generation=1))
+    with pytest.raises(Refused, match="confirms"):
+        restore_knowing(history.plan(f"{history.shelf.url}?{selector}", **history.signed), confirmed)
+
+
+@pytest.mark.parametrize("selector", ["latest", "latest=verified"])
+@pytest.mark.parametrize("case", ["confirmed", "no signature is required", "the choice is the same"])
+def test_a_record_is_followed_in_the_other_cases(history, selector, case):
+    wanted = history.save(3)
+    history.save(2, revision=REVISION + 9)
+    fork = make_fork(REVISION, hours_ago=1.5)
+    write_record(history.shelf.path, fork)
+    if case == "the choice is the same":
+        write_record(history.shelf.path, make_fork(REVISION - 9, hours_ago=5, first=REVISION - 1))
+        wanted = history.save(1)
+    plan = history.plan(f"{history.shelf.url}?{selector}", **({} if "no signature" in case else history.signed))
+    assert restore_knowing(plan, *([fork] if case == "confirmed" else [])) == wanted.name
 
 
 def test_an_unsigned_record_of_a_fork_does_not_excuse_an_unsigned_segment(history):
