@@ -107,6 +107,10 @@ class WriteEdits(_EditingStep, id="WriteEdits"):
         return probe("every edit was tried", question, lambda result: "" if result.ok else "the edits are not written")
 
 
+_STAGE_EDITS = StageEdits()
+_WRITE_EDITS = WriteEdits()
+
+
 @cache
 def with_edit_steps(restore: Procedure) -> Procedure:
     """Return the restore with both steps wherever it replaces data: in its own steps, and in a late rollback's."""
@@ -121,8 +125,8 @@ def _add_edit_steps(others: Sequence[Step]) -> tuple[Step, ...]:
     steps: list[Step] = []
     for step in others:
         if step is first_of_outage:
-            steps.append(StageEdits())
+            steps.append(_STAGE_EDITS)
         steps.append(step)
         if Effect.STARTS_ETCD in step.effects:
-            steps.append(WriteEdits())
+            steps.append(_WRITE_EDITS)
     return tuple(steps)
