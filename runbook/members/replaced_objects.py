@@ -21,6 +21,7 @@ from runbook.cluster import etcd
 from runbook.cluster.clients import etcdctl
 from runbook.cluster.member_questions import status_question
 from runbook.etcd_files.objects.index import Index, WantedKeys
+from runbook.hosts.commands import read_only_command
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.disks import Disk, HostDisk, in_parallel, open_host_disks
 from runbook.members.recovery.rebuild import open_database, refusing_damage
@@ -28,7 +29,6 @@ from runbook.members.remote_reader import Unreadable
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.step import Command, Target
 from runbook.model.transport import Hosts
-from runbook.sources.copies import search
 
 PAGE_SIZE = 200
 """Objects in one answer of a running member."""
@@ -68,7 +68,11 @@ def read_replaced_objects(
 
 def old_data_question(target: Target) -> Command:
     """Return the question for the directories that runs have set aside on a host."""
-    return search.search_command("of_runs", target.node.paths)
+    data_dir = target.node.paths.data_dir
+    places = (f"{data_dir}/", f"{posixpath.dirname(data_dir)}/")
+    return read_only_command(
+        "find", *places, "-maxdepth", "1", "-type", "d", "-name", HiddenDirectory.OLD.name_for("*")
+    )
 
 
 def read_earlier_objects(members: Sequence[Target], hosts: Hosts, wanted: KeysByPrefix) -> list[Versions]:
@@ -76,8 +80,8 @@ def read_earlier_objects(members: Sequence[Target], hosts: Hosts, wanted: KeysBy
     answers = hosts.ask({target.name: [old_data_question(target)] for target in members})
     paths_by_name: dict[str, dict[str, str]] = defaultdict(dict)
     for host, (answer,) in answers.items():
-        for hit in search.Listing.parse(answer).hits_of_kind("old"):
-            paths_by_name[posixpath.basename(hit.path)][host] = hit.path
+        for path in answer.out.splitlines():  # `find` fails if the data directory is gone, but lists the other place
+            paths_by_name[posixpath.basename(path)][host] = path
     if members and members[0].inputs.generation.is_rollback:  # that one is the very data that returns
         paths_by_name.pop(HiddenDirectory.OLD.name_for(members[0].previous_data_tag), None)
     found = [_read_old_data(members, paths, wanted) for paths in paths_by_name.values()]

@@ -347,6 +347,8 @@ def healthy_answer(target: Target, command: Command) -> Result:
         return Result(1)
     if words[:2] == ("sh", "-c"):
         return Result(0, _script(target, words[2], words[4:]))
+    if words[0] == "find" and command == replaced_objects.old_data_question(target):
+        return Result(0)
     said = _program(target, words)
     if said is None:
         raise AssertionError(unanswered(shlex.join(map(str, words)), "_program"))

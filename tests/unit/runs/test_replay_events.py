@@ -40,7 +40,7 @@ def generation(was: str) -> Line:
     return state(was, "rolling-back", "second") | fields
 
 
-BACK, SECOND = generation("complete"), Generation(2, "old", 1, "complete", "t")
+BACK, SECOND = generation("complete"), Generation(2, "old", 1, "complete", "t", protects=False)
 ABANDONED = state("rolling-back", "halted") | {"abandoned": 2}
 AWAY, LOCKED = event("absent", hosts=["m3"]), step("LockHosts", "DONE")
 DOWN = state("preparing", "outage"), begin(STOP)

@@ -79,6 +79,23 @@ def test_the_dry_run_lists_the_edits_and_warns_only_of_the_other_jobs(tmp_path):
     assert PASSWORD not in repr(found)
 
 
+def test_a_second_restore_protects_what_only_the_first_runs_old_data_knows(tmp_path, monkeypatch):
+    old_data = "/var/lib/etcd/.prod-1.old"
+    stored = {key: (9, value) for key, value in protection.store_objects(SINCE).items()}
+    monkeypatch.setattr(
+        replaced_objects, "_read_old_data", lambda _, paths, __: (9, stored if paths["m1"] == old_data else {})
+    )
+    serve = serve_objects({VOLUME: BEFORE[VOLUME]})
+
+    def answer(target, command, result):
+        is_search = command.argv[0] == "find"
+        return replace(result, code=0, out=f"{old_data}\n") if is_search else serve(target, command, result)
+
+    hazards = predict_hazards(findings(answer, plan=write_plan(tmp_path, BEFORE)))
+    assert hazards["jobs-finished"]["names"] == [JOB]
+    assert hazards["volumes-retained"]["names"] == ["disk"]
+
+
 def test_the_dry_run_warns_only_of_the_changed_volumes_that_it_does_not_protect():
     changed = warn_of_hazard(WhatIsLost(), HAZARDS["volumes-changed"], ["disk", "other"])
     edits = Protection().ok("", "edits", choose(BEFORE, SINCE).packed.chosen.to_stored())
