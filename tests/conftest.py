@@ -15,13 +15,14 @@ from typing import Any
 import pytest
 from hypothesis import settings
 
-from runbook.base import invocation, terminal, typed_command
+from runbook.base import invocation, terminal
 from runbook.hosts import this_machine
 from runbook.sources.opening import held_copy
 
 pytest_plugins = ["tests.support.targets", "tools.long.plugin", "tests.support.kubeconfigs"]
 pytest.register_assert_rewrite("tests.support")
 # These imports come after the line above, so that a failed assertion in a helper shows its values.
+from tests.support.driver.in_process import pretend_typed  # noqa: E402
 from tests.support.examples import PROFILE, examples  # noqa: E402
 from tests.support.golden import golden  # noqa: E402
 from tests.support.waits import set_waits  # noqa: E402
@@ -121,7 +122,7 @@ def _no_local_host(monkeypatch: pytest.MonkeyPatch) -> None:
 def _plain_commands(monkeypatch: pytest.MonkeyPatch) -> None:
     """What one test records about the program's start must not show in the next one's commands."""
     monkeypatch.setattr(invocation, "_start", invocation.NAME)
-    typed_command.record(typed_command.TypedCommand())
+    pretend_typed()
 
 
 @pytest.fixture(autouse=True)

@@ -41,6 +41,21 @@ class NextStep(str):
         program, _, rest = self.command.partition(" ")
         return rest.partition(" ")[0] if program == "runbook" else ""
 
+    def replacing(self, changes: Changes, note: str = "") -> NextStep:
+        """Return this `runbook` command with other values, as :meth:`RepeatCommand.changing` does."""
+        return NextStep(str(typed_command.parse(self.command).changing(changes)), note)
+
+    def extending(self, additions: Changes, note: str = "") -> NextStep:
+        """Return this `runbook` command with more values, as :meth:`RepeatCommand.adding` does."""
+        return NextStep(str(typed_command.parse(self.command).adding(additions)), note)
+
+    def with_typed_options(self) -> NextStep:
+        """Return this step with the user's options too, if it has the verb that the user has typed."""
+        typed = typed_command.current()
+        if not self.verb or self.verb != typed.verb:
+            return self
+        return NextStep(str(typed.with_options_of(typed_command.parse(self.command))), self.note)
+
 
 class RepeatCommand(NextStep):
     """A command that is derived from the typed one, so that it keeps the user's options.

@@ -6,6 +6,7 @@ The command line records the words when it starts. Advice says only what must ch
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice
@@ -63,7 +64,7 @@ class _Part:
 
 @dataclass(frozen=True)
 class TypedCommand:
-    """The words after `runbook`."""
+    """The words after `runbook`. A derived command keeps their order and spelling."""
 
     words: tuple[str, ...] = ()
     find_verb: FindVerb = lambda _: ((), Syntax())
@@ -71,41 +72,76 @@ class TypedCommand:
     def __str__(self) -> str:
         return format_command(t"runbook {self.words}")
 
+    @property
+    def verb(self) -> str:
+        """The verb, such as "resume" or "snapshot save"."""
+        return " ".join(self.find_verb(self.words)[0])
+
     def takes(self, name: str) -> bool:
         """Return True if the verb has this option or argument."""
-        return self.find_verb(self.words)[1].takes(name)
+        return self._syntax.takes(name)
+
+    def has(self, name: str) -> bool:
+        """Return True if the command has a value for this option or argument."""
+        return any(part.name == self._syntax.name_of(name) for part in self._parts)
+
+    def completing(self, changes: Changes) -> TypedCommand:
+        """Return the command with values that the user has left to runbook. It has the same effect."""
+        parts = self._parts
+        for spelling, value in changes.items():
+            name = self._syntax.name_of(spelling)
+            old_places = [index for index, part in enumerate(parts) if part.name == name]
+            place = old_places[0] if old_places else _find_new_place(name, parts)
+            later_parts = (part for part in parts[place:] if part.name != name)
+            parts = [*parts[:place], *_spell({spelling: value}, self._syntax), *later_parts]
+        return self._with_parts(parts)
 
     def changing(self, changes: Changes) -> TypedCommand:
         """Return the command with these values in place of the typed ones."""
-        verb, syntax, parts = self._parse()
-        return self._derive(verb, syntax, parts, changes)
+        return self._without_consent().completing(changes)
 
     def adding(self, additions: Changes) -> TypedCommand:
         """Return the command with these values besides the typed ones."""
-        verb, syntax, parts = self._parse()
-        added = [part for part in _spell(additions, syntax) if part not in parts]
-        return self._derive(verb, syntax, [*parts, *added], {})
+        return self._without_consent()._with_further(_spell(additions, self._syntax))
+
+    def with_options_of(self, other: TypedCommand) -> TypedCommand:
+        """Return the command with the options of another command of the same verb."""
+        further = [part for part in other._parts if part.is_option and part not in self._parts]
+        return self._without_consent()._with_further(further) if further else self
 
     def with_verb(self, other_verb: str, changes: Changes) -> TypedCommand:
         """Return another verb's command, with those of the typed options and arguments that it takes too."""
-        _, _, parts = self._parse()
-        verb, syntax = self.find_verb(other_verb.split())
-        shared = [part for part in parts if syntax.takes(part.name)]
-        return self._derive(verb or other_verb.split(), syntax, shared, changes)
+        other = replace(self, words=tuple(other_verb.split()))
+        return other._with_further(part for part in self._parts if other.takes(part.name)).changing(changes)
 
-    def _parse(self) -> tuple[tuple[str, ...], Syntax, list[_Part]]:
+    @property
+    def _syntax(self) -> Syntax:
+        return self.find_verb(self.words)[1]
+
+    @property
+    def _parts(self) -> list[_Part]:
         verb, syntax = self.find_verb(self.words)
-        return verb, syntax, list(_split(self.words[len(verb) :], syntax))
+        return list(_split(self.words[len(verb) :], syntax))
 
-    def _derive(self, verb: Sequence[str], syntax: Syntax, parts: Sequence[_Part], changes: Changes) -> TypedCommand:
-        replaced = {*CONSENT, *map(syntax.name_of, changes)}
-        parts = [*(part for part in parts if part.name not in replaced), *_spell(changes, syntax)]
-        options = [word for part in parts if part.is_option for word in part.words]
-        order = dict.fromkeys([*syntax.arguments, *(part.name for part in parts if not part.is_option)])
-        arguments = [word for name in order for part in parts if part.name == name for word in part.words]
-        if any(word.startswith("-") for word in arguments):
-            return replace(self, words=(*verb, *options, "--", *arguments))
-        return replace(self, words=(*verb, *arguments, *options))
+    def _without_consent(self) -> TypedCommand:
+        return self._with_parts([part for part in self._parts if part.name not in CONSENT])
+
+    def _with_further(self, further: Iterable[_Part]) -> TypedCommand:
+        parts = self._parts
+        return self._with_parts([*parts, *(part for part in further if part not in parts)])
+
+    def _with_parts(self, parts: Sequence[_Part]) -> TypedCommand:
+        arguments = [part for part in parts if not part.is_option]
+        if any(part.words[0].startswith("-") for part in arguments):
+            parts = [*(part for part in parts if part.is_option), _Part("--", ("--",)), *arguments]
+        return replace(self, words=(*self.verb.split(), *(word for part in parts for word in part.words)))
+
+
+def _find_new_place(name: str, parts: Sequence[_Part]) -> int:
+    """Return the index for a new option, which is the end, or for a new argument, which follows the others."""
+    if name.startswith("-"):
+        return len(parts)
+    return max((index + 1 for index, part in enumerate(parts) if not part.is_option), default=0)
 
 
 def _split(words: Iterable[str], syntax: Syntax) -> Iterator[_Part]:
@@ -154,3 +190,13 @@ def record(command: TypedCommand) -> None:
 def current() -> TypedCommand:
     """Return the command that this process carries out."""
     return _typed
+
+
+def name_run(run_id: str) -> None:
+    """Note which run the command works on, so that a repeated command cannot choose another one."""
+    record(_typed.completing({"RUN": run_id}))
+
+
+def parse(command: str) -> TypedCommand:
+    """Return the words of a `runbook` command that ``format_command`` has quoted."""
+    return replace(_typed, words=tuple(shlex.split(command)[1:]))

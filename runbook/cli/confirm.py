@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from runbook.base import process, terminal
-from runbook.base.errors import Interrupted, NextStep, TerminalClosed, UsageError
+from runbook.base.errors import Interrupted, RepeatCommand, TerminalClosed, UsageError
 from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.cli.colour import colourise
@@ -17,7 +17,6 @@ from runbook.cli.colour import colourise
 
 def build_confirmer(
     yes: bool,
-    retry_command: str,
     approve_note: str = "",
     expected_answer: str = "yes",
     *,
@@ -25,7 +24,7 @@ def build_confirmer(
 ) -> Callable[[str], None]:
     """Return a function that asks a person. It raises UsageError without a terminal, or if the answer is no.
 
-    ``retry_command``: the command to type again. ``approve_note``: the effect of a digest, if the command takes one.
+    ``approve_note``: the effect of a digest, if the command takes one.
     ``expected_answer``: what has to be typed; `run` asks for the plan's name, so that nobody restores the wrong
     cluster. ``require_terminal_now``: without a terminal, raise now, because the question is certain.
     """
@@ -33,15 +32,15 @@ def build_confirmer(
 
     def closed_error() -> TerminalClosed:
         message = "this command has to ask for confirmation, but its terminal was closed"
-        return TerminalClosed(message, reference="terminal-closed", **error_fields, next=(retry_command,))
+        return TerminalClosed(message, reference="terminal-closed", **error_fields, next=(RepeatCommand.unchanged(),))
 
     def require_terminal() -> None:
         if process.is_terminal_lost():
             raise closed_error()
         if not sys.stdin.isatty():
-            next_steps: list[str | NextStep] = [f"{retry_command} --yes"]
+            next_steps = [RepeatCommand.changing({"--yes": True})]
             if approve_note:
-                next_steps.append(NextStep(f"{retry_command} --approve DIGEST", approve_note))
+                next_steps.append(RepeatCommand.changing({"--approve": "DIGEST"}, approve_note))
             raise UsageError(
                 "this command asks for confirmation, but there is no terminal",
                 reference="no-terminal",
@@ -60,7 +59,7 @@ def build_confirmer(
         except KeyboardInterrupt:
             click.echo(err=True)
             raise Interrupted(
-                "interrupted, not confirmed", reference="interrupted", **error_fields, next=(retry_command,)
+                "interrupted, not confirmed", reference="interrupted", **error_fields, next=(RepeatCommand.unchanged(),)
             ) from None
         if answer is None:
             raise closed_error()
@@ -69,7 +68,7 @@ def build_confirmer(
                 f'not confirmed: the answer was not "{expected_answer}"',
                 reference="not-confirmed",
                 **error_fields,
-                next=(retry_command,),
+                next=(RepeatCommand.unchanged(),),
             )
 
     if require_terminal_now and not yes:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from runbook.base import process
+from runbook.base import process, typed_command
 from runbook.base.errors import RunbookError
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
@@ -44,8 +44,9 @@ def finish(run: str | None, accept: bool, discard_kept: bool, yes: bool, output:
         if not run and not run_selection.list_unclosed_runs() and shared_copy.remove_fetched():
             error.facts = f"no host was changed; {_COPIES_REMOVED}"
         raise
+    typed_command.name_run(selected_run.id)
     options = FinishOptions(accept, discard_kept)
-    ask_to_confirm = build_confirmer(yes, options.format_command(selected_run.id))
+    ask_to_confirm = build_confirmer(yes)
     outcome = finish_run(selected_run, options, ask_to_confirm, listener_for(output))
     if shared_copy.remove_fetched():
         click.echo(_COPIES_REMOVED, err=True)

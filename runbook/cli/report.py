@@ -34,9 +34,8 @@ def report(run: str | None, output: str) -> None:
     history = replay(lines)
     plan = None
     if history.header:
-        command = f"runbook report {selected_run.id}"
         with contextlib.suppress(approved_plan.PlanMissing):  # the journal is enough for the report
-            plan, _ = approved_plan.load_plan_and_inputs(selected_run, history, command, only_to_show=True)
+            plan, _ = approved_plan.load_plan_and_inputs(selected_run, history, only_to_show=True)
     if output == "json":
         show(report_view.document(lines, history, plan), "", output)
     elif output == "html":

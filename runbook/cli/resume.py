@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from runbook.base import process
+from runbook.base import process, typed_command
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import (
@@ -23,7 +23,6 @@ from runbook.cli.options import (
 )
 from runbook.cli.output import listener_for, show_run_result
 from runbook.guidance import run_selection
-from runbook.model.command_lines import ignore_arguments, repeat_command, step_arguments
 from runbook.operate import resume as use_case
 from runbook.operate.adopt import own_run
 from runbook.operate.consent.prompt import Consent
@@ -69,14 +68,10 @@ def resume(
     """
     process.outlive_terminal()
     selected_run = own_run.select_run(run, "resume", without, plan_file)
+    typed_command.name_run(selected_run.id)
     if not plan_file and (named_plan := run_selection.load_named_plan(run)):
         use_case.warn_of_unused_edits(selected_run, named_plan)
-    arguments = [*step_arguments(pause_at, skip), *ignore_arguments(ignored_checks)]
-    ask_to_confirm = (
-        None
-        if yes or not sys.stdin.isatty()
-        else build_confirmer(False, repeat_command("resume", selected_run.id, without, *arguments))
-    )
+    ask_to_confirm = None if yes or not sys.stdin.isatty() else build_confirmer(False)
     options = use_case.ResumeOptions(plan_file, without, accepting, approve_local, skip, pause_at, ignored_checks)
     outcome = use_case.resume(selected_run, options, listener_for(output), Consent(ask_to_confirm, yes))
     show_run_result(outcome, output)

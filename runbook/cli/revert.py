@@ -210,7 +210,7 @@ class _Reversion:
         file = choose_plan_path(Revert.verb)
         output_file.write(file, self.draft.render(entries), False, bind(format_retry_command, self.request))
         try:
-            run_plan(file, yes, None, (), output, self._retry_command, has_timeout_option=True)
+            run_plan(file, yes, None, (), output, has_timeout_option=True)
         except NoSuchState, NotFound:
             file.unlink(missing_ok=True)
             raise
@@ -218,7 +218,7 @@ class _Reversion:
     def write(self, file: Path, force: bool, output: str, entries: Sequence[Revert]) -> None:
         """Write the plan to a file, once its source has proved to have the objects."""
         plan = self.read_plan(entries)
-        capture_deleted_objects(plan, self._retry_command, sys.stderr, save_copies=False)
+        capture_deleted_objects(plan, sys.stderr, save_copies=False)
         output_file.write(file, self.draft.render(entries), force, bind(format_retry_command, self.request))
         note = "asks before it changes anything"
         if revert_sources.needs_own_history(plan):

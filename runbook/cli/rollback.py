@@ -6,7 +6,7 @@ import sys
 
 import click
 
-from runbook.base import process
+from runbook.base import process, typed_command
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ACCEPT_MANIFEST, APPROVE_LOCAL, IGNORE_CHECK, OUTPUT, RUN, WITHOUT, YES
@@ -86,6 +86,7 @@ def rollback(
     A repair cannot be rolled back once it has removed a member, promoted a member, or compacted etcd.
     """
     selected_run = own_run.select_run(run, "rollback", without)
+    typed_command.name_run(selected_run.id)
     data_options = GenerationOptions(keep_uncertain, above or 0, accept_older, source or "")
     rollback_options = use_case.RollbackOptions(
         RESTORED_DATA if to_restored else OLD_DATA,
@@ -98,11 +99,7 @@ def rollback(
         ignored_checks,
     )
     # Without a terminal, --discard-writes itself is the consent.
-    ask_to_confirm = (
-        None
-        if yes or not sys.stdin.isatty()
-        else build_confirmer(False, rollback_options.format_command(selected_run.id))
-    )
+    ask_to_confirm = None if yes or not sys.stdin.isatty() else build_confirmer(False)
     process.outlive_terminal()
     outcome = use_case.rollback(selected_run, rollback_options, listener_for(output), Consent(ask_to_confirm, yes))
     show_run_result(outcome, output)

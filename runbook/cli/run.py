@@ -9,7 +9,7 @@ from pathlib import Path
 
 import click
 
-from runbook.base import process
+from runbook.base import process, typed_command
 from runbook.base.layout import Screen
 from runbook.base.process import interrupt_on_signals
 from runbook.base.text import visible
@@ -82,7 +82,6 @@ def run(
     """
     if dry_run:
         ignored_note = " It does not compare the digest of --approve." if approve is not None else ""
-        ignored_note += " Add --pause-at and --skip-step again for the run." if pause_at or skip else ""
         click.echo(f"This dry run is `runbook preview --check`.{ignored_note}", err=True)
         show_preview(
             plan, without, output, check=True, snapshot=snapshot, ignored_checks=ignored_checks, skipped_steps=skip
@@ -90,10 +89,7 @@ def run(
         return
     process.outlive_terminal()
     options = StepOptions(pause_at, skip)
-    with (
-        interrupt_on_signals(),
-        options.added_to_error_advice(),
-    ):  # also cancels the download of a snapshot before the run starts
+    with interrupt_on_signals():  # also cancels the download of a snapshot before the run starts
         run_plan(plan, yes, approve, without, output, snapshot=snapshot, options=options, ignored_checks=ignored_checks)
 
 
@@ -103,7 +99,6 @@ def run_plan(
     approve: str | None,
     without: tuple[str, ...],
     output: str,
-    retry_command: str = "",
     snapshot: str = "",
     options: StepOptions = NO_OPTIONS,
     ignored_checks: tuple[str, ...] = (),
@@ -112,8 +107,7 @@ def run_plan(
 ) -> None:
     """Load the plan, ask, and carry it out.
 
-    ``retry_command`` is the command that was typed, if that is not `run`. ``has_timeout_option`` says whether that
-    command takes ``--command-timeout``.
+    ``has_timeout_option`` says whether the typed command takes ``--command-timeout``.
     """
     with later_refusal.noting_refusal(plan):
         loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
@@ -127,7 +121,7 @@ def run_plan(
         if approve is not None:
             prepared = approval.require_approved_steps(prepared, approve)
         prepared = replace(prepared, step_options=options)
-        consent = None if yes or approve is not None else _build_question(loaded_plan, prepared, retry_command)
+        consent = None if yes or approve is not None else _build_question(loaded_plan, prepared)
         outcome = start_run(prepared, lambda: listener_for(output), consent, yes=yes)
     if isinstance(outcome, NoRunNeeded):
         show_nothing_to_do(outcome.explanation, output)
@@ -135,20 +129,13 @@ def run_plan(
         show_run_result(outcome, output)
 
 
-def _build_question(plan: Plan, prepared: PreparedRun, retry_command: str) -> Callable[[str], None]:
+def _build_question(plan: Plan, prepared: PreparedRun) -> Callable[[str], None]:
     options = prepared.step_options
-    approve_note = (
-        "" if retry_command or options.skip else "DIGEST: from the preview; runs exactly the commands that it shows"
-    )
+    can_approve = typed_command.current().takes("--approve") and not options.skip
+    approve_note = "DIGEST: from the preview; runs exactly the commands that it shows" if can_approve else ""
     # Deleted objects are saved even if nobody can be asked: etcd may have dropped them by the next attempt.
     require_terminal_now = not cluster_objects.undelete_entries(plan)
-    ask = build_confirmer(
-        False,
-        retry_command or f"runbook run {prepared.arguments}",
-        approve_note,
-        plan.name,
-        require_terminal_now=require_terminal_now,
-    )
+    ask = build_confirmer(False, approve_note, plan.name, require_terminal_now=require_terminal_now)
     return _with_preamble(format_announcement(plan, options.pause_at, options.skip, Screen.current()), ask)
 
 

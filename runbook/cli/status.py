@@ -67,7 +67,7 @@ def _watch(name: str | None, run_id: str, *, from_hosts: bool) -> Generator[Stat
     run = run_selection.select_run(name, "status")
     if not from_hosts:
         return watch_journal(run, was_named=bool(name))
-    run_plan, _ = load_plan_and_inputs(run, replay_run(run), f"runbook status {run.id} --from-hosts")
+    run_plan, _ = load_plan_and_inputs(run, replay_run(run))
     return _watch_hosts(run_plan, run.id, needs_hosts=True)
 
 

@@ -144,9 +144,7 @@ class _Undeletion:
         file = choose_plan_path(Undelete.verb)
         output_file.write(file, self.draft.render(entries), False, bind(format_retry_command, self.request))
         try:
-            run_plan(
-                file, self.yes, None, (), self.output, format_retry_command(self.request, None), has_timeout_option=True
-            )
+            run_plan(file, self.yes, None, (), self.output, has_timeout_option=True)
         except NotFound:
             file.unlink(missing_ok=True)
             raise

@@ -120,9 +120,7 @@ def _subject_of_run(run: runs.Run) -> Subject:
     subject.name = _plan_name(run, subject.history)
     try:
         if subject.history and subject.history.header:
-            subject.plan, subject.inputs = approved_plan.load_plan_and_inputs(
-                run, subject.history, f"runbook diagnose {run.id}"
-            )
+            subject.plan, subject.inputs = approved_plan.load_plan_and_inputs(run, subject.history)
             return subject
     except RunbookError as error:
         subject.doubts.append(error.message)

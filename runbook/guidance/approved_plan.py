@@ -35,7 +35,7 @@ class PlanMissing(Halted):
 def try_load_plan(run: runs.Run, history: RunHistory, *, only_to_show: bool = False) -> Plan | None:
     """Return a run's plan for the text of a result, None if it cannot be read or was edited."""
     try:
-        plan, _ = load_plan_and_inputs(run, history, "", only_to_show=only_to_show)
+        plan, _ = load_plan_and_inputs(run, history, only_to_show=only_to_show)
     except RunbookError, OSError:
         return None
     return plan
@@ -44,7 +44,6 @@ def try_load_plan(run: runs.Run, history: RunHistory, *, only_to_show: bool = Fa
 def load_plan_and_inputs(
     run: runs.Run,
     history: RunHistory,
-    retry_command: str,
     *,
     use_saved_settings: bool = True,
     only_to_show: bool = False,
@@ -56,14 +55,14 @@ def load_plan_and_inputs(
     """
     header = history.header
     base_dir = Path(_require_header_field(run, header, "plan_base"))
-    text = read_approved_text(run, history, retry_command)
+    text = read_approved_text(run, history)
     if hashlib.sha256(text).hexdigest() != _require_header_field(run, header, "plan_sha256"):
         raise UsageError(
             f"{run.plan_path} was edited after it was approved",
             reference="run-plan-edited",
             facts="this command changed nothing",
             meaning="a run can continue only with its approved plan",
-            next=lost_plan.edited_plan_advice(run, history, retry_command),
+            next=lost_plan.edited_plan_advice(run, history),
         )
     load: Callable[..., Plan] = planfile.load
     if only_to_show and _was_validated_here(history):
@@ -127,7 +126,7 @@ def _require_settings_unchanged(run: runs.Run, history: RunHistory) -> None:
     )
 
 
-def read_approved_text(run: runs.Run, history: RunHistory, retry_command: str) -> bytes:
+def read_approved_text(run: runs.Run, history: RunHistory) -> bytes:
     """Return the text of the run's plan file, which may have been edited. Raises PlanMissing."""
     try:
         return read_regular_file(run.plan_path)
@@ -137,7 +136,7 @@ def read_approved_text(run: runs.Run, history: RunHistory, retry_command: str) -
             reference="run-plan-missing",
             facts="this command changed nothing; the hosts are in the state in which the run stopped",
             meaning="the journal has the run's progress, but only the plan defines its steps",
-            next=lost_plan.missing_plan_advice(run, history, retry_command),
+            next=lost_plan.missing_plan_advice(run, history),
         ) from error
 
 

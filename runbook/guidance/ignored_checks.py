@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Iterator, Sequence
 
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.suggestions import closest_word
 from runbook.model import check_ids
 from runbook.model.check import UNVERIFIED_RESULT, Check
-from runbook.model.command_lines import ignore_arguments
 from runbook.model.finding import Finding, Severity, reference_of_check
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
@@ -66,7 +64,7 @@ def require_ignorable(references: Iterable[str], named_in: str, next_step: NextS
         )
 
 
-def advice_to_ignore(findings: Iterable[Finding], command: str) -> tuple[NextStep, ...]:
+def advice_to_ignore(findings: Iterable[Finding], command: NextStep) -> tuple[NextStep, ...]:
     """Return the command with the options that pass all blocking findings; nothing if a guard would still refuse it."""
     blocking = [finding for finding in findings if finding.is_blocking]
     if not blocking or not all(finding.is_ignorable for finding in blocking):
@@ -74,7 +72,7 @@ def advice_to_ignore(findings: Iterable[Finding], command: str) -> tuple[NextSte
     risks = {finding.reference: finding.if_ignored for finding in blocking}
     sentences = ["only if the check is wrong" if len(risks) == 1 else "only if the checks are wrong"]
     sentences += [f"If {reference} is right, {risk}" for reference, risk in risks.items()]
-    return (NextStep(f"{command} {shlex.join(ignore_arguments(risks))}", ". ".join(sentences)),)
+    return (command.extending({"--ignore-check": list(risks)}, ". ".join(sentences)),)
 
 
 def find_needless_entries(plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> Iterator[Finding]:

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from runbook.base import files
-from runbook.base.errors import NextStep, RunbookError
+from runbook.base.errors import NextStep, RepeatCommand, RunbookError
 from runbook.model.command_lines import adopt_command
 from runbook.model.run_status import RunStatus
 from runbook.planfile import load as planfile
@@ -37,18 +37,18 @@ def plan_arguments(history: RunHistory) -> str:
     return f"{quoted_plan_path(history)} --snapshot {shlex.quote(str(history.header.get('snapshot')))}"
 
 
-def missing_plan_advice(run: Run, history: RunHistory, retry_command: str) -> tuple[str, ...]:
-    """The next steps if the plan cannot be read; ``retry_command`` is the command that needs it."""
+def missing_plan_advice(run: Run, history: RunHistory) -> tuple[str, ...]:
+    """The next steps if the plan cannot be read."""
     list_step = NextStep(f"ls -l {shlex.quote(str(run.plan_path))}", "check that the file exists and is readable")
-    return list_step, _restore_plan_command(run, history), retry_command
+    return list_step, _restore_plan_command(run, history), RepeatCommand.unchanged()
 
 
-def edited_plan_advice(run: Run, history: RunHistory, retry_command: str) -> tuple[str, ...]:
-    """The next steps if the plan was edited; ``retry_command`` is the command that needs it."""
+def edited_plan_advice(run: Run, history: RunHistory) -> tuple[str, ...]:
+    """The next steps if the plan was edited."""
     restore_step = _restore_plan_command(run, history)
     if history.status in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK) or history.closed:
         # Nothing is left to resume with other settings.
-        return restore_step, retry_command
+        return restore_step, RepeatCommand.unchanged()
     # Keep the base of the plan's relative paths: otherwise they would name other files.
     base_dir = Path(str(history.header.get("plan_base", "")))
     copy_path = shlex.quote(
@@ -57,7 +57,7 @@ def edited_plan_advice(run: Run, history: RunHistory, retry_command: str) -> tup
     return (
         NextStep(f"cp {shlex.quote(str(run.plan_path))} {copy_path}", "saves your edits, if you need them"),
         restore_step,
-        retry_command,
+        RepeatCommand.unchanged(),
         NextStep(
             f"runbook resume {run.id} --plan {copy_path}",
             "instead of the command above: continues with your edited connection, timeout, verify and notify settings",

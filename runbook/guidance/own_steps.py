@@ -6,11 +6,12 @@ import shlex
 from collections.abc import Iterator
 
 from runbook.base.errors import ClosingSentences, NextStep, Unverified
+from runbook.base.pasting import format_command
 from runbook.base.redaction import redact
 from runbook.base.state_directory import state_path
 from runbook.base.text import group_hosts_by_message, listed, printable
 from runbook.hosts.commands import as_root
-from runbook.model.command_lines import repeat_command, step_arguments
+from runbook.model.command_lines import step_arguments
 from runbook.model.own_step import LOCAL
 from runbook.model.plan import Plan
 from runbook.model.reason import COMMAND_FAILED, NOT_APPROVED, NOT_DONE, PAUSED
@@ -95,7 +96,8 @@ def advice_past_step(
     if record.step.is_pause:
         return *approval, NextStep(f"runbook resume {run_id}", "continues after the pause")
     skip = NextStep(
-        repeat_command("resume", run_id, (), "--skip-step", record.step.name), "skips the step, and continues the run"
+        format_command(t"runbook resume {run_id} --skip-step {record.step.name}"),
+        "skips the step, and continues the run",
     )
     if approval and record.state == StepState.BLOCKED:
         return *approval, skip

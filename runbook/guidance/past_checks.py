@@ -6,11 +6,12 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.errors import NextStep
 from runbook.guidance.ignored_checks import advice_to_ignore
-from runbook.model.command_lines import with_source
 from runbook.model.finding import OTHER_SOURCES, Finding
 
 
-def add_ways_past_checks(steps: Sequence[NextStep], findings: Sequence[Finding], command: str) -> tuple[NextStep, ...]:
+def add_ways_past_checks(
+    steps: Sequence[NextStep], findings: Sequence[Finding], command: NextStep
+) -> tuple[NextStep, ...]:
     """Return a refusal's next steps, with the forms of ``command`` that pass its blocking findings.
 
     Another source is a remedy, so it comes first, and replaces the commands that repeat the refused source. Ignoring
@@ -21,10 +22,10 @@ def add_ways_past_checks(steps: Sequence[NextStep], findings: Sequence[Finding],
     return (*other_sources, *steps, *advice_to_ignore(findings, command))
 
 
-def _advise_other_sources(findings: Sequence[Finding], command: str) -> Iterator[NextStep]:
-    if NextStep(command).verb == "resume":  # a run cannot change its source
+def _advise_other_sources(findings: Sequence[Finding], command: NextStep) -> Iterator[NextStep]:
+    if command.verb in ("resume", "rollback"):  # a run cannot change its source
         return
     for finding in findings:
         if finding.is_blocking:
             for source, consequence in finding.data.get(OTHER_SOURCES, {}).items():
-                yield NextStep(with_source(command, source), consequence)
+                yield command.replacing({"--snapshot": source}, consequence)

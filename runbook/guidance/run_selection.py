@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from runbook.base import invocation
-from runbook.base.errors import NextStep, RunbookError, UsageError
+from runbook.base.errors import NextStep, RepeatCommand, RunbookError, UsageError
 from runbook.base.state_directory import state_path, usual_state_path
 from runbook.base.text import columns, format_timestamp, visible
 from runbook.guidance import plan_handle, run_commands
@@ -338,7 +338,7 @@ def _require_no_run_of_sudo_user(name: str, verb: str) -> None:
     except KeyError, OSError:
         return
     if has_run and user_state_dir != runs.state_dir():
-        retry_command = invocation.without_sudo(shlex.join(["runbook", verb, name] if name else ["runbook", verb]))
+        retry_command = invocation.without_sudo(RepeatCommand.unchanged())
         raise UsageError(
             f"root has no {'such' if name else 'open'} run, but {user} has runs in {user_state_dir}",
             reference="no-run-known",

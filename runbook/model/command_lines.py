@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Sequence
 
-from runbook.base.errors import NextStep, command
+from runbook.base import typed_command
+from runbook.base.errors import NextStep, RepeatCommand, command
+from runbook.base.pasting import format_command
 from runbook.model.host_lock import LockHolder, plan_name_in
 from runbook.model.login_options import LoginOptions, as_options, effective_login, format_destination
 from runbook.model.plan import Node, Paths, Plan, RepairPlan, RestorePlan, Worker
-from runbook.model.step import RunInputs
 
 
 def adopt_command(host: Node | Worker, run_id: str, workspace: str = "", *, omit_option: str = "") -> str:
@@ -97,14 +97,19 @@ def _login_options(host: Node | Worker) -> dict[str, str]:
     return as_options(plan_values | {"knownHostsFile": str(host.ssh.known_hosts_file)})
 
 
-def format_plan_arguments(plan: Plan, inputs: RunInputs) -> str:
-    """Return the plan file, its ``--snapshot``, ``--without`` and ``--ignore-check``, as part of a command line."""
-    arguments = [str(plan.file)]
-    if plan.snapshot_option:
-        arguments += ["--snapshot", plan.snapshot_option]
-    for name in inputs.absent:
-        arguments += ["--without", name]
-    return shlex.join([*arguments, *ignore_arguments(inputs.ignored_checks)])
+def run_command(plan: Plan) -> NextStep:
+    """Return the command that runs the plan. After `run` or `preview`, it has the user's options."""
+    if typed_command.current().verb in ("run", "preview"):
+        return RepeatCommand.with_verb("run", {"--dry-run": False})
+    return NextStep(format_command(t"runbook run {plan.file}"))
+
+
+def preview_command(plan: Plan, note: str = "", *, check: bool = True) -> NextStep:
+    """Return the command that previews what :func:`run_command` would do. With ``check``, that is the dry run."""
+    run = typed_command.parse(run_command(plan))
+    if run.has("--pause-at") or run.has("--skip-step"):  # `preview` lacks these options, so its advice would lose them
+        return NextStep(str(run.changing({"--dry-run": True})), note)
+    return NextStep(str(run.with_verb("preview --check" if check else "preview", {})), note)
 
 
 def accept_arguments(hosts: Iterable[str]) -> list[str]:
@@ -125,19 +130,3 @@ def step_arguments(pause_at: Sequence[str], skip: Sequence[str]) -> list[str]:
     for name in skip:
         arguments += ["--skip-step", name]
     return arguments
-
-
-def repeat_command(verb: str, run_id: str, without: Sequence[str] = (), *options: str) -> str:
-    """Return the same command, to be typed again. Empty ``options`` are left out."""
-    without_arguments = (word for name in without for word in ("--without", name))
-    return shlex.join(["runbook", verb, run_id, *without_arguments, *(option for option in options if option)])
-
-
-def with_source(command: str, source: str) -> str:
-    """Return a command line of `run` or `preview` with this ``--snapshot`` in place of any that it has."""
-    words = shlex.split(command)
-    if "--snapshot" in words:
-        words[words.index("--snapshot") + 1] = source
-    else:
-        words += ["--snapshot", source]
-    return shlex.join(words)

@@ -128,14 +128,3 @@ class GenerationOptions:
     """Accept old data that is older than the restored snapshot."""
     source_host: str = ""
     """The node whose data returns; "" leaves that to the election."""
-
-    def as_arguments(self) -> list[str]:
-        """Return the options of the command that say this."""
-        arguments = ["--from", self.source_host] if self.source_host else []
-        if self.keep_uncertain is not None:
-            arguments.append("--keep-uncertain" if self.keep_uncertain else "--drop-uncertain")
-        if self.above_revision:
-            arguments += ["--above", str(self.above_revision)]
-        if self.accept_older:
-            arguments.append("--accept-older")
-        return arguments

@@ -12,7 +12,6 @@ from runbook.base.text import listed, visible
 from runbook.guidance import explanation, only_copies, own_steps, preconditions
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back
-from runbook.model.command_lines import repeat_command
 from runbook.model.events import Event
 from runbook.model.kept_files import Keep, KeepReason, explain
 from runbook.model.plan import Plan
@@ -42,11 +41,6 @@ class FinishOptions:
     accept: bool = False
     discard_kept: bool = False
 
-    def format_command(self, run_id: str) -> str:
-        """Return the command with these options."""
-        accept = "--accept" if self.accept else ""
-        return repeat_command("finish", run_id, (), accept, "--discard-kept" if self.discard_kept else "")
-
 
 def finish(run: runs.Run, options: FinishOptions, confirm: Callable[[str], None], progress: ProgressView) -> Outcome:
     """Remove what the run left on the hosts, except what may be the only copy.
@@ -54,7 +48,6 @@ def finish(run: runs.Run, options: FinishOptions, confirm: Callable[[str], None]
     The run is not locked while the responder is asked, so that an open question does not block a rollback. Raises
     UsageError if the journal has grown in the meantime.
     """
-    command = options.format_command(run.id)
     with run.locked() as journal:
         line_before_prompt = journal.lines[-1:]
         history = replay(journal.lines)
@@ -67,7 +60,7 @@ def finish(run: runs.Run, options: FinishOptions, confirm: Callable[[str], None]
             if refusal.reference == "other-version" or not close_if_ended_elsewhere(run, journal, history):
                 raise
             return NothingToDo(replay(journal.lines), preconditions.NoWork.ENDED_ELSEWHERE)
-        plan, _ = load_plan_and_inputs(run, history, command)
+        plan, _ = load_plan_and_inputs(run, history)
 
     # The notices are not part of the question, because --yes skips that.
     for notice in _list_notices(history, options):
@@ -78,7 +71,7 @@ def finish(run: runs.Run, options: FinishOptions, confirm: Callable[[str], None]
         history = replay(journal.lines)
         if journal.lines[-1:] != line_before_prompt:
             raise preconditions.moved_on_error(history, run.id)
-        plan, inputs = load_plan_and_inputs(run, history, command)
+        plan, inputs = load_plan_and_inputs(run, history)
         with open_engine(Session("finish", run, journal, plan, inputs), progress, ResponderChoices()) as engine:
             if options.accept:
                 _record_acceptance(journal, history)

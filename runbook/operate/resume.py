@@ -9,12 +9,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base import terminal
-from runbook.base.errors import NextStep, RunbookError
+from runbook.base.errors import RepeatCommand, RunbookError
 from runbook.base.text import listed
 from runbook.guidance import preconditions
 from runbook.guidance.approved_plan import apply_settings_file, load_plan_and_inputs, save_settings, try_load_plan
 from runbook.guidance.ignored_checks import OPTION, require_ignorable
-from runbook.model.command_lines import ignore_arguments, repeat_command, step_arguments
 from runbook.model.events import Event
 from runbook.model.own_step import SKIPPED_STEPS
 from runbook.model.plan import Plan
@@ -62,7 +61,7 @@ class ResumeOptions:
 
 def resume(run: runs.Run, options: ResumeOptions, progress: ProgressView, consent: Consent) -> Outcome:
     """Continue a run from its journal."""
-    require_ignorable(options.ignored_checks, OPTION, NextStep(repeat_command("resume", run.id, options.without)))
+    require_ignorable(options.ignored_checks, OPTION, RepeatCommand.changing({OPTION: None}))
     with run.locked() as journal:
         _record_approval_and_logins(run, journal, options)
         history = replay(journal.lines)
@@ -72,29 +71,22 @@ def resume(run: runs.Run, options: ResumeOptions, progress: ProgressView, consen
         preconditions.require_resumable(history, run.id)
         preconditions.require_nodes_not_needed(history, run.id, options.without)
 
-        arguments = [
-            *step_arguments(options.pause_at, options.skipped_steps),
-            *ignore_arguments(options.ignored_checks),
-        ]
-        command = repeat_command("resume", run.id, options.without, *arguments)
-        plan, inputs = _load_plan(run, history, options, command)
+        plan, inputs = _load_plan(run, history, options)
         inputs = inputs.ignoring(options.ignored_checks)
-        if options.settings_file:
-            command += f" --plan {shlex.quote(str(options.settings_file))}"
-        elif options.approve_local:
+        if options.approve_local and not options.settings_file:
             script_directory.warn_of_missing_scripts(plan, history)
         require_points_ahead(history, options.pause_at)
         skipped_ids = resolve_skipped_steps(plan, options.skipped_steps)
-        plan = deleted_objects.capture_for_resume(plan, history, command, sys.stderr)
+        plan = deleted_objects.capture_for_resume(plan, history, sys.stderr)
 
-        with SnapshotSupply(history, inputs.sha256, command) as supply:
+        with SnapshotSupply(history, inputs.sha256) as supply:
             plan = supply.fetch_if_needed(plan, procedure_of_run(history.header).steps, sys.stderr)
             ask_before_continuing(consent, plan, inputs, history, options.without)
             if options.pause_at:  # before the engine, which takes its steps from the journal
                 journal.append(Event.PAUSES_ADDED, {"points": list(options.pause_at)})
 
             choices = ResponderChoices(consent, options.without, options.accepted_manifests)
-            session = Session("resume", run, journal, plan, inputs, command)
+            session = Session("resume", run, journal, plan, inputs)
             with open_engine(session, progress, choices, supply) as engine:
                 if options.settings_file:
                     _save_settings(run, options.settings_file, journal, engine.plan, engine.history)
@@ -123,10 +115,10 @@ def warn_of_unused_edits(run: runs.Run, named_plan: Plan) -> None:
         )
 
 
-def _load_plan(run: runs.Run, history: RunHistory, options: ResumeOptions, command: str) -> tuple[Plan, RunInputs]:
+def _load_plan(run: runs.Run, history: RunHistory, options: ResumeOptions) -> tuple[Plan, RunInputs]:
     """Load the approved plan, with the settings of ``--plan``. Raises UsageError if an option does not fit it."""
-    plan, inputs = load_plan_and_inputs(run, history, command, use_saved_settings=options.settings_file is None)
-    changed_manifests.require_known_nodes(plan, options.accepted_manifests, command)
+    plan, inputs = load_plan_and_inputs(run, history, use_saved_settings=options.settings_file is None)
+    changed_manifests.require_known_nodes(plan, options.accepted_manifests)
     if not options.settings_file:
         return plan, inputs
     changed_plan = apply_settings_file(plan, options.settings_file, history)
@@ -135,7 +127,7 @@ def _load_plan(run: runs.Run, history: RunHistory, options: ResumeOptions, comma
 
 
 def _save_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, history: RunHistory) -> None:
-    approved_plan, _ = load_plan_and_inputs(run, history, "", use_saved_settings=False)
+    approved_plan, _ = load_plan_and_inputs(run, history, use_saved_settings=False)
     is_step_directory = script_directory.should_start_beside(plan, approved_plan, history)
     save_settings(run, file, journal, plan, history, is_step_directory=is_step_directory)
 
@@ -159,7 +151,7 @@ def _save_changed_logins(run: runs.Run, journal: Journal, settings_file: Path) -
     history = replay(journal.lines)
     try:
         preconditions.require_known_version(history, run.id, "resume")
-        approved_plan, _ = load_plan_and_inputs(run, history, "", use_saved_settings=False)
+        approved_plan, _ = load_plan_and_inputs(run, history, use_saved_settings=False)
         changed_plan = apply_settings_file(approved_plan, settings_file, history)
         current_plan = try_load_plan(run, history)
         has_same_logins = current_plan and (current_plan.nodes, current_plan.workers) == (

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from runbook.base import terminal
-from runbook.base.errors import NextStep, UsageError
+from runbook.base.errors import RepeatCommand, UsageError
 from runbook.base.layout import Screen
 from runbook.base.text import listed
 from runbook.base.untrusted import short_repr
@@ -17,7 +17,6 @@ from runbook.engine.engine import Engine
 from runbook.guidance import own_steps, preconditions
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.guidance.ignored_checks import OPTION, require_ignorable
-from runbook.model.command_lines import ignore_arguments, repeat_command
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
 from runbook.model.plan import Plan
@@ -56,28 +55,13 @@ class RollbackOptions:
     approve_local: str = ""
     ignored_checks: Sequence[str] = ()
 
-    def format_command(self, run_id: str) -> str:
-        """Return the command with these options."""
-        arguments = []
-        if self.data_to_restore == RESTORED_DATA:
-            arguments.append("--to-restored")
-        if self.discard_writes:
-            arguments.append("--discard-writes")
-        if self.give_up:
-            arguments.append("--give-up")
-        if self.approve_local:
-            arguments += ["--approve-local", self.approve_local]
-        arguments += ignore_arguments(self.ignored_checks)
-        return repeat_command("rollback", run_id, self.without, *arguments, *self.generation_options.as_arguments())
-
 
 def rollback(run: runs.Run, options: RollbackOptions, progress: ProgressView, consent: Consent) -> Outcome:
     """Put the old data, manifests and services back or, after that, the restored data.
 
     The run is not locked while the responder is asked.
     """
-    plain_command = replace(options, ignored_checks=()).format_command(run.id)
-    require_ignorable(options.ignored_checks, OPTION, NextStep(plain_command))
+    require_ignorable(options.ignored_checks, OPTION, RepeatCommand.changing({OPTION: None}))
     with run.locked() as journal:
         line_before_prompt = journal.lines[-1:]
         history = replay(journal.lines)
@@ -92,7 +76,7 @@ def rollback(run: runs.Run, options: RollbackOptions, progress: ProgressView, co
             give_up=options.give_up,
         )
         if not history.in_outage:  # within one, only the hosts know whether clients have used the data
-            _require_usable_source(history, options, run.id)
+            _require_usable_source(history, options)
         if options.approve_local:
             local_checks.accept_approval(history, options.approve_local, run.id)
 
@@ -104,15 +88,14 @@ def rollback(run: runs.Run, options: RollbackOptions, progress: ProgressView, co
             raise preconditions.moved_on_error(history, run.id)
         if options.approve_local:
             history = replace(history, unapproved_digest="")
-        command = options.format_command(run.id)
-        plan, inputs = load_plan_and_inputs(run, history, command)
-        changed_manifests.require_known_nodes(plan, options.accepted_manifests, command)
+        plan, inputs = load_plan_and_inputs(run, history)
+        changed_manifests.require_known_nodes(plan, options.accepted_manifests)
 
         choices = ResponderChoices(consent, options.without, options.accepted_manifests, options.generation_options)
-        session = Session("rollback", run, journal, plan, inputs.ignoring(options.ignored_checks), command)
+        session = Session("rollback", run, journal, plan, inputs.ignoring(options.ignored_checks))
         with open_engine(session, progress, choices) as engine:
             _require_consent_after_revival(engine, options, consent)
-            _require_usable_source(engine.history, options, run.id)
+            _require_usable_source(engine.history, options)
             _record_options(journal, plan, options)
             with shared_copy.keeping_briefly(engine.plan):
                 source_host = options.generation_options.source_host
@@ -149,18 +132,17 @@ def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, c
     """Ask if writes are discarded, and somebody can answer. The warnings are part of that question, or stand alone."""
     warnings = _list_warnings(run, history, options)
     warning_rows = [row for warning in warnings for row in Screen.current().wrap(warning)]
-    command = options.format_command(run.id)
     if options.approve_local:
-        plan, _ = load_plan_and_inputs(run, history, command)
+        plan, _ = load_plan_and_inputs(run, history)
         script_directory.warn_of_missing_scripts(plan, history)
     is_same_direction = history.generation.data_to_restore == options.data_to_restore
     if consent.ask and history.generation.is_rollback and is_same_direction:
-        plan, inputs = load_plan_and_inputs(run, history, command)
+        plan, inputs = load_plan_and_inputs(run, history)
         ask_before_continuing(consent, plan, inputs, history, options.without)
     # Somebody else may have let clients use the data before the journal has the swap as done.
     was_served_by_revival = history.was_revived and history.may_have_served and not history.is_on_fresh_hosts
     if consent.ask and (history.is_data_exposed or was_served_by_revival) and not is_same_direction:
-        plan, inputs = load_plan_and_inputs(run, history, command)
+        plan, inputs = load_plan_and_inputs(run, history)
         assessor = partial(assess_rollback, source_host=options.generation_options.source_host)
         assess = partial(connect_and_assess, assessor, plan, inputs, history, options.without)
         assessment = assess()
@@ -187,7 +169,7 @@ def _list_warnings(run: runs.Run, history: RunHistory, options: RollbackOptions)
     if options.data_to_restore == RESTORED_DATA:
         warnings.append(own_steps.describe_not_repeated(history))
     elif history.own_steps and not options.approve_local:
-        plan, _ = load_plan_and_inputs(run, history, options.format_command(run.id))
+        plan, _ = load_plan_and_inputs(run, history)
         warnings.append(own_steps.describe_unapproved_undos(history, plan))
     return [warning for warning in warnings if warning]
 
@@ -202,7 +184,7 @@ def _record_options(journal: Journal, plan: Plan, options: RollbackOptions) -> N
         journal.append(Event.CONSENT, {"text": "--discard-writes: writes to the current data are discarded"})
 
 
-def _require_usable_source(history: RunHistory, options: RollbackOptions, run_id: str) -> None:
+def _require_usable_source(history: RunHistory, options: RollbackOptions) -> None:
     """Raise UsageError for a ``--from`` that cannot be followed."""
     source = options.generation_options.source_host
     generation = history.generation
@@ -218,9 +200,8 @@ def _require_usable_source(history: RunHistory, options: RollbackOptions, run_id
         why = f"this rollback has already chosen the data of {generation.source_host}"
     else:
         return
-    without_source = replace(options, generation_options=replace(options.generation_options, source_host=""))
     raise UsageError(
         f"--from {short_repr(source)}: {why}",
         reference="rollback-source",
-        next=(without_source.format_command(run_id),),
+        next=(RepeatCommand.changing({"--from": None}),),
     )

@@ -55,7 +55,7 @@ def start_run(
     """
     if prepared.plan.repair:
         return _start_repair(prepared, make_progress, confirm)
-    with snapshot_supply.local_snapshot(prepared.plan, f"runbook run {prepared.arguments}", sys.stderr) as plan:
+    with snapshot_supply.local_snapshot(prepared.plan, sys.stderr) as plan:
         prepared = approval.require_approved_content(prepared, plan)
         consent = Consent(confirm, yes=yes and confirm is None)
         early_findings = None
@@ -72,7 +72,7 @@ def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> Seque
     approval.require_nothing_appeared(prepared, at_stake)
     # A program learns of a blocking check from the run: its events, its ID and its webhooks.
     will_run_refuse = not consent.ask and blocking_groups(verdict.findings)
-    if not will_run_refuse and (refusal := verdict.build_refusal(prepared.retry_command)):
+    if not will_run_refuse and (refusal := verdict.build_refusal()):
         raise refusal
     summary = partial(consent_view.render, plan, inputs, verdict.findings, verdict.upload_rate)
     if consent.ask:
@@ -90,7 +90,7 @@ def _start_repair(
     With ``confirm``, the checks run before the question. The checks of an undelete always run first, because its
     objects may already exist.
     """
-    plan = capture_deleted_objects(prepared.plan, f"runbook run {prepared.arguments}", sys.stderr)
+    plan = capture_deleted_objects(prepared.plan, sys.stderr)
     prepared = approval.require_approved_content(prepared, plan)
     previewed_digest = prepared.digest
     prepared = replace(prepared, inputs=exclude_silent_hosts(plan, prepared.inputs))
@@ -98,7 +98,7 @@ def _start_repair(
     early_findings = None
     if confirm or plan.deleted_objects:
         verdict = run_first_checks(plan, prepared.inputs, before_run=True)
-        if refusal := verdict.build_refusal(prepared.retry_command):
+        if refusal := verdict.build_refusal():
             raise refusal
         if any(finding.has_mark(NOTHING_TO_UNDELETE) for finding in verdict.findings):
             explanation = repair_view.describe_nothing_to_undelete(plan, verdict.findings)
@@ -143,7 +143,7 @@ def _create_and_run(
         point_in_time_copy.hold_for_resume(plan, run.id)
         # The nodes that a repair leaves out have no steps to catch up on.
         choices = ResponderChoices(consent, without=() if plan.repair else inputs.absent, early_findings=early_findings)
-        session = Session("run", run, journal, plan, inputs, prepared.retry_command)
+        session = Session("run", run, journal, plan, inputs)
         with open_engine(session, progress, choices) as engine:
             try:
                 engine.run_forward()

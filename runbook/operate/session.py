@@ -12,7 +12,7 @@ from pathlib import Path
 from runbook import __version__
 from runbook.base import debug_log, invocation
 from runbook.base.clock import RealClock
-from runbook.base.errors import Halted, Interrupted, Refused, RunbookError, Unverified
+from runbook.base.errors import Halted, Interrupted, NextStep, Refused, RepeatCommand, RunbookError, Unverified
 from runbook.base.process import interrupt_on_signals, set_parting_line
 from runbook.base.redaction import redact
 from runbook.engine.context import RunContext
@@ -25,6 +25,7 @@ from runbook.guidance.run_commands import new_run_advice
 from runbook.hosts import traffic
 from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.hosts.parallel import SshHosts
+from runbook.model.command_lines import run_command
 from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
@@ -64,8 +65,6 @@ class Session:
     journal: Journal
     plan: Plan
     inputs: RunInputs
-    retry_command: str = ""
-    """The command to which a refusal of the checks adds ``--ignore-check``."""
 
 
 @contextlib.contextmanager
@@ -163,12 +162,13 @@ def _report_session(session: Session, procedure: Procedure, progress: ProgressVi
 def _advise_past_checks(failure: RunbookError, session: Session, history: RunHistory) -> None:
     """Add the commands that pass the checks which have stopped this command."""
     results = [result for result in history.entries(CheckResult) if result.epoch == session.journal.epoch]
-    command = session.retry_command
-    if history.was_refused and session.command != "run":
-        command = new_run_advice(history)[-1].command
-    elif session.command == "run" and not history.was_refused:
-        command = f"runbook resume {session.run.id}"
-    if not history.is_undoing_generation:
+    if history.was_refused:
+        command = run_command(session.plan) if session.command == "run" else new_run_advice(history)[-1]
+    elif session.command == "run":
+        command = NextStep(f"runbook resume {session.run.id}")
+    else:
+        command = RepeatCommand.unchanged()
+    if not history.is_undoing_generation and session.command != "finish":
         failure.next = add_ways_past_checks(failure.next, [result.finding for result in results], command)
 
 

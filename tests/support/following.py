@@ -99,7 +99,7 @@ class FollowedStore:
 
     def build(self, query: str = "latest") -> Json:
         """Build the snapshot for ``Member.restored``, and return the account."""
-        with local_snapshot(self.plan(query), "again", None) as plan:
+        with local_snapshot(self.plan(query), None) as plan:
             shutil.copy(plan.snapshot.path, self.members[0].box.directory / "built.db")
             account: Json = asdict(plan.snapshot.recovery_report)
             return account

@@ -65,7 +65,7 @@ class History:
 
     def restore(self, plan: Path) -> tuple[str, str]:
         """Build what a run would restore. Return its base, and the time up to which it has all writes."""
-        with local_snapshot(load(plan), "again", None) as built:
+        with local_snapshot(load(plan), None) as built:
             report = built.snapshot.recovery_report
         return report.base, next(note["data"]["end"] for note in report.notes if note["id"].endswith("followed"))
 

@@ -24,7 +24,5 @@ def prune(plan: str, dry_run: bool, yes: bool, output: str) -> None:
     store has a hold, which is a marker that says that the members have different data.
     """
     location = resolve_store(plan)
-    document, text = prune_store(
-        location, dry_run=dry_run, confirm=build_confirmer(yes, location.command_line("prune")), tell=print_notice
-    )
+    document, text = prune_store(location, dry_run=dry_run, confirm=build_confirmer(yes), tell=print_notice)
     show(document, text, output)

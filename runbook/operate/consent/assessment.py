@@ -72,7 +72,7 @@ def ask_before_continuing(
         sentences = next_steps.describe_from_journal(history, history.run_id)
         error.facts = sentences["facts"]
         error.meaning = sentences["meaning"]
-        error.next = sentences["next"]
+        error.next = tuple(step.with_typed_options() for step in sentences["next"])
         raise
 
 

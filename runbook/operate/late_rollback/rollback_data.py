@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import NoReturn
 
 from runbook.base.errors import Halted, NextStep, Refused
+from runbook.base.typed_command import Changes
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd
 from runbook.engine.operation import CannotPrepareRollback
@@ -197,7 +198,6 @@ class RollbackData:
                     uncertain = rollback_source.scan_host_log(
                         active_run.hosts, winner, wal_dir, committed_index=committed_index
                     ).uncertain
-            rollback_command = self._retry_command()
             reason = "no majority of the members has an intact write-ahead log of this history"
             if election.best != election.winner:
                 reason = f"the log of {election.best} is newer than that of {winner}"
@@ -217,12 +217,12 @@ class RollbackData:
             raise CannotPrepareRollback(
                 "it is uncertain which entries were acknowledged",
                 "\n".join(lines),
-                NextStep(
-                    f"{rollback_command} --keep-uncertain",
+                self._advise_option(
+                    {"--keep-uncertain": True},
                     "keeps the uncertain entries: a write that was reported to its client as failed may take effect",
                 ),
-                NextStep(
-                    f"{rollback_command} --drop-uncertain",
+                self._advise_option(
+                    {"--drop-uncertain": True},
                     "drops the uncertain entries: a write that was reported to its client as successful may be lost",
                 ),
             )
@@ -311,7 +311,7 @@ class RollbackData:
             + "".join(
                 f"\n  {name}: {description}" for name, description in active_run.history.election_figures.items()
             ),
-            NextStep(f"{self._retry_command()} --accept-older", "restores the old data anyway"),
+            self._advise_option({"--accept-older": True}, "restores the old data anyway"),
         )
 
     def _find_revision_ceiling(self, restored_revision: int) -> int:
@@ -343,13 +343,12 @@ class RollbackData:
             if silent_reasons:
                 self._raise_hosts_silent(silent_reasons, "the current revision of the cluster could not be read")
             unknown_hosts = [target.name for target in active_run.executor.members if target.name not in revisions]
-            rollback_command = self._retry_command()
             raise CannotPrepareRollback(
                 "the current revision is unknown",
                 f"the current revision of the cluster is unknown: it cannot be read from etcd or its write-ahead log "
                 f"on {', '.join(unknown_hosts)}",
-                NextStep(
-                    f"{rollback_command} --above REVISION",
+                self._advise_option(
+                    {"--above": "REVISION"},
                     "REVISION: higher than any revision that a client may have seen",
                 ),
             )
@@ -361,9 +360,9 @@ class RollbackData:
             active_run.hosts, active_run.executor.members, active_run.procedure.etcd_status
         )
 
-    def _retry_command(self) -> str:
-        """Return the rollback command with the options given so far, so that the next decision adds to them."""
-        return " ".join([self._first_command(), *self.options.as_arguments()])
+    def _advise_option(self, option: Changes, note: str) -> NextStep:
+        """Return the rollback command with one more decision, besides those that the user has typed."""
+        return self._first_command().with_typed_options().replacing(option, note)
 
     def _first_command(self) -> NextStep:
         """Return the command that begins this rollback."""

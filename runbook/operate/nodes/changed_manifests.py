@@ -9,11 +9,10 @@ from __future__ import annotations
 import base64
 import difflib
 import hashlib
-import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.base.errors import Halted, NextStep, UsageError
+from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.pasting import as_root_on
 from runbook.base.redaction import redact
 from runbook.base.text import plural, printable
@@ -25,7 +24,6 @@ from runbook.engine.run_handle import RunHandle
 from runbook.guidance import next_steps, run_commands
 from runbook.guidance.ignored_checks import advice_to_ignore
 from runbook.model import data_directories
-from runbook.model.command_lines import accept_arguments
 from runbook.model.events import Event
 from runbook.model.finding import Finding
 from runbook.model.ignoring import apply_ignored_checks
@@ -124,7 +122,7 @@ def read_manifests(active_run: RunHandle, targets: Sequence[Target]) -> dict[str
     return {host: parse_manifests(host, result) for host, (result,) in answers.items() if result.ok}
 
 
-def require_known_nodes(plan: Plan, names: Sequence[str], command: str) -> None:
+def require_known_nodes(plan: Plan, names: Sequence[str]) -> None:
     """Raises UsageError if a name given to ``--accept-manifest`` is not a node of the plan."""
     node_names = [node.name for node in plan.nodes]
     for name in names:
@@ -135,8 +133,8 @@ def require_known_nodes(plan: Plan, names: Sequence[str], command: str) -> None:
                 facts="nothing was changed",
                 meaning="use a name from spec.nodes",
                 next=(
-                    NextStep(
-                        f"{command} --accept-manifest {node_names[0]}", f"the plan's nodes: {', '.join(node_names)}"
+                    RepeatCommand.changing(
+                        {"--accept-manifest": node_names[0]}, f"the plan's nodes: {', '.join(node_names)}"
                     ),
                 ),
             )
@@ -173,32 +171,33 @@ def find_manifest_error(active_run: RunHandle, answers: HostAnswers, headline: s
     )
 
 
-def _retry_command(history: RunHistory, run_id: str, *, is_rollback: bool) -> str:
-    """The command to repeat, without a note."""
-    return run_commands.rollback_command(history, run_id).command if is_rollback else f"runbook resume {run_id}"
+def _continuing_command(history: RunHistory, run_id: str, *, is_rollback: bool) -> NextStep:
+    """Return the command that continues the run, without a note."""
+    command = run_commands.rollback_command(history, run_id).command if is_rollback else f"runbook resume {run_id}"
+    return NextStep(command).with_typed_options()
 
 
 def _advice_for_mismatch(
     history: RunHistory, run_id: str, hosts: Sequence[str], missing: Sequence[Manifest], *, is_rollback: bool
 ) -> tuple[NextStep, ...]:
     """Return the commands that get past the changed manifests of ``hosts``, and past the missing ones."""
-    retry_command = _retry_command(history, run_id, is_rollback=is_rollback)
-    accept_options = shlex.join(accept_arguments(hosts))
+    retry_command = _continuing_command(history, run_id, is_rollback=is_rollback)
+    acceptance = {"--accept-manifest": hosts}
     advice = []
     if hosts:
         advice.append(NextStep(retry_command, 'after putting the saved copy back: see "By hand"'))
-        advice.append(NextStep(f"{retry_command} {accept_options}", "accepts the changed file instead"))
+        advice.append(retry_command.extending(acceptance, "accepts the changed file instead"))
     advice += [
         NextStep(
             retry_command, f"after restoring {manifest.shown_name} on {manifest.host}, from a backup or with kubeadm"
         )
         for manifest in missing
     ]
-    for step in run_commands.advice_for_run(history, run_id):
+    for step in map(NextStep.with_typed_options, run_commands.advice_for_run(history, run_id)):
         if step.command in {listed_step.command for listed_step in advice}:
             continue
         if hosts and step.verb in ("resume", "rollback"):  # as it is, it would meet this error again
-            advice.append(NextStep(f"{step.command} {accept_options}", f"{step.note}; accepts the changed file"))
+            advice.append(step.extending(acceptance, f"{step.note}; accepts the changed file"))
         else:
             advice.append(step)
     return tuple(advice)
@@ -256,11 +255,12 @@ def _accept_changes(
         run_id = active_run.inputs.run
         names = ", ".join(manifest.shown_name for manifest in changed)
         error_fields = next_steps.describe_situation(history, run_id)
-        retry_command = _retry_command(history, run_id, is_rollback=is_rollback)
+        retry_command = _continuing_command(history, run_id, is_rollback=is_rollback)
+        accepting = retry_command.extending({"--accept-manifest": target.name})
         error_fields["next"] = (
-            NextStep(f"{retry_command} --accept-manifest {target.name}", f"after correcting {names} on {target.name}"),
+            NextStep(accepting, f"after correcting {names} on {target.name}"),
             NextStep(retry_command, 'after putting the saved copy back: see "By hand"'),
-            *advice_to_ignore(findings, f"{retry_command} --accept-manifest {target.name}"),
+            *advice_to_ignore(findings, accepting),
         )
         manual_commands = [
             as_root_on(target.name),

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
-from runbook.base.errors import NextStep, RunbookError, UsageError
+from runbook.base.errors import NextStep, UsageError
 from runbook.base.untrusted import short_repr
 from runbook.guidance.approved_plan import try_load_plan
-from runbook.model.command_lines import step_arguments
 from runbook.model.own_step import OWN_STEPS, SKIPPED_STEPS, ListedStep, header_with_pauses, list_own_steps
 from runbook.model.plan import Plan
 from runbook.model.run_status import ROLLBACK_STATUSES, RunStatus
@@ -54,21 +52,6 @@ class StepOptions:
         if self.skip:
             fields[SKIPPED_STEPS] = resolve_skipped_steps(plan, self.skip)
         return fields
-
-    @contextlib.contextmanager
-    def added_to_error_advice(self) -> Iterator[None]:
-        """Add the options to any error's advice to run again, so that whoever follows it does not lose a pause."""
-        try:
-            yield
-        except RunbookError as error:
-            error.next = tuple(map(self._add_to_advice, error.next))
-            raise
-
-    def _add_to_advice(self, advice: NextStep) -> NextStep:
-        options = step_arguments(self.pause_at, self.skip)
-        if advice.verb != "run" or not options or options[0] in advice.command.split():
-            return advice
-        return type(advice)(f"{advice.command} {shlex.join(options)}", advice.note)
 
 
 NO_OPTIONS = StepOptions()

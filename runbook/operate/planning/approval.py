@@ -14,8 +14,9 @@ import sys
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from runbook.base.errors import NextStep, UsageError
+from runbook.base.errors import NextStep, RepeatCommand, UsageError
 from runbook.hosts.connecting import host_connector
+from runbook.model.command_lines import preview_command
 from runbook.model.plan import Plan, RestorePlan, Snapshot
 from runbook.model.recovery_url import parse_deleted_object
 from runbook.model.snapshot_url import parse_reference
@@ -88,7 +89,7 @@ def require_nothing_appeared(prepared: PreparedRun, stakes: Stakes) -> None:
             reference="digest-differs",
             facts="nothing was changed",
             meaning="the restore may not be needed any more, and would discard the data that the cluster has now",
-            next=(NextStep(f"runbook preview --check {prepared.arguments}", "shows what you would lose now"),),
+            next=(preview_command(prepared.plan, "shows what you would lose now"),),
         )
 
 
@@ -121,7 +122,7 @@ def require_approved_steps(prepared: PreparedRun, approved_digest: str) -> Prepa
             reference="snapshot-not-pinned",
             facts="nothing was changed",
             meaning="a person must read which objects are missing, and confirm the restore on a terminal",
-            next=(NextStep(f"runbook run {prepared.arguments}", "shows what is missing, and asks you to confirm"),),
+            next=(RepeatCommand.changing({"--approve": None}, "shows what is missing, and asks you to confirm"),),
         )
     offline_digest = prepared.digest
     is_content_uncovered = needs_connection(prepared.plan, prepared.inputs)
@@ -181,8 +182,8 @@ def _can_change_over_time(source: Snapshot) -> bool:
 
 
 def _preview_advice(prepared: PreparedRun) -> NextStep:
-    verb = "preview --check" if needs_connection(prepared.plan, prepared.inputs) else "preview"
-    return NextStep(f"runbook {verb} {prepared.arguments}", "read the new preview, then approve its digest")
+    note = "read the new preview, then approve its digest"
+    return preview_command(prepared.plan, note, check=needs_connection(prepared.plan, prepared.inputs))
 
 
 def _not_pinned_error(prepared: PreparedRun, source: Snapshot, approved_digest: str) -> UsageError:

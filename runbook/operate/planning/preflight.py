@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
 from shlex import quote
@@ -31,7 +31,8 @@ from runbook.hosts.parallel import SshHosts
 from runbook.model.command_lines import (
     advise_after_lost_quorum,
     advise_triage_first,
-    format_plan_arguments,
+    preview_command,
+    run_command,
     triage_command,
 )
 from runbook.model.finding import Finding
@@ -41,7 +42,6 @@ from runbook.model.step import RunInputs, Target
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
 from runbook.operate.forks.known import with_known_forks
 from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
-from runbook.operate.planning.run_inputs import check_command
 from runbook.operate.planning.webhook_ports import find_unreachable_webhooks
 from runbook.operate.snapshots import snapshot_supply
 from runbook.operate.undelete.deleted_objects import capture_deleted_objects
@@ -91,13 +91,9 @@ class PreflightResult:
     @property
     def next_steps(self) -> tuple[NextStep, ...]:
         """The commands to type next."""
-        return (
-            self.error.next
-            if self.error
-            else (NextStep(f"runbook run {format_plan_arguments(self.plan, self.inputs)}"),)
-        )
+        return self.error.next if self.error else (run_command(self.plan),)
 
-    def build_refusal(self, retry_command: str) -> RunbookError | None:
+    def build_refusal(self) -> RunbookError | None:
         """Return the error with all findings that block, for a command that has not shown them."""
         if not isinstance(self.error, Refused):
             return self.error
@@ -106,7 +102,7 @@ class PreflightResult:
             reference="checks-failed",
             facts="no host is changed",
             meaning="the run did not start",
-            next=add_ways_past_checks(self.error.next, self.findings, retry_command),
+            next=add_ways_past_checks(self.error.next, self.findings, run_command(self.plan)),
         )
 
     def opening_lines(self, *, include_passed: bool = True) -> list[str]:
@@ -176,11 +172,11 @@ def _participating_targets(plan: Plan, inputs: RunInputs) -> list[Target]:
 def fetch_and_run_checks(plan: Plan, inputs: RunInputs) -> PreflightResult:
     """Run all read-only checks on all participating hosts in parallel. Download a snapshot from a store first."""
     # before connecting to the hosts: from a lab's network, no store can be reached
-    plan = capture_deleted_objects(plan, check_command(plan, inputs), sys.stderr, save_copies=False)
+    plan = capture_deleted_objects(plan, sys.stderr, save_copies=False)
     with snapshot_supply.local_snapshot_for_checks(with_known_forks(plan, inputs.absent), sys.stderr) as fetched_plan:
         verdict = run_first_checks(fetched_plan, exclude_silent_hosts(plan, inputs))
     if verdict.error:
-        verdict.error.next = add_ways_past_checks(verdict.error.next, verdict.findings, check_command(plan, inputs))
+        verdict.error.next = add_ways_past_checks(verdict.error.next, verdict.findings, preview_command(plan))
     verdict.findings = [*verdict.findings, *find_needless_entries(plan, inputs, verdict.findings)]
     verdict.findings += find_unreachable_webhooks(plan)
     return verdict
@@ -251,7 +247,7 @@ def _find_blocking_error(
     }
     if lock_reasons:
         return host_locked_error(
-            hosts, participants, lock_reasons, facts="no host is changed", again=check_command(plan, inputs)
+            hosts, participants, lock_reasons, facts="no host is changed", again=preview_command(plan)
         )
     return _checks_failed_error(plan, inputs, findings) if finding_text.blocking_groups(findings) else None
 
@@ -267,7 +263,7 @@ def _checks_failed_error(plan: Plan, inputs: RunInputs, findings: Sequence[Findi
         facts="no host is changed",
         meaning="`runbook run` would refuse this plan now, without changing a host",
         next=(
-            NextStep(check_command(plan, inputs), "after fixing the blocking findings"),
+            preview_command(plan, "after fixing the blocking findings"),
             *advice_without_silent_nodes(plan, inputs, findings),
         ),
     )
@@ -291,7 +287,6 @@ def advice_without_silent_nodes(plan: Plan, inputs: RunInputs, findings: Sequenc
         return ()
     if 2 * len(remaining_members) <= len(plan.members):
         return (advise_after_lost_quorum(plan),)
-    arguments = format_plan_arguments(plan, replace(inputs, absent=(*inputs.absent, *silent)))
     silent_names = listed(silent)
     triage_advice: tuple[NextStep, ...] = ()
     condition = f"if {silent_names} will not be back soon"
@@ -300,7 +295,7 @@ def advice_without_silent_nodes(plan: Plan, inputs: RunInputs, findings: Sequenc
             (NextStep(triage_command(plan)),),
             f"if triage finds no better option, and {silent_names} stays away",
         )
-    run_step = NextStep(f"runbook run {arguments}", f"{condition}: `runbook resume` restores it later")
+    run_step = run_command(plan).extending({"--without": silent}, f"{condition}: `runbook resume` restores it later")
     if plan.snapshot.node not in silent:
         return (*triage_advice, run_step)
     edit_note = f"set spec.snapshot.from to a copy of the snapshot that is not on {plan.snapshot.node}"
@@ -318,5 +313,5 @@ def require_login_files(plan: Plan, inputs: RunInputs) -> None:
             reference="login-files-missing",
             facts="no host was contacted or changed",
             meaning="the run did not start",
-            next=(NextStep(check_command(plan, inputs), "after fixing the blocking findings"),),
+            next=(preview_command(plan, "after fixing the blocking findings"),),
         )

@@ -9,14 +9,13 @@ from dataclasses import dataclass
 
 from runbook.base.errors import NextStep
 from runbook.guidance.ignored_checks import OPTION, PLAN_KEY, require_ignorable
-from runbook.model.command_lines import format_plan_arguments, step_arguments
+from runbook.model.command_lines import preview_command
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import RunInputs
 from runbook.operate.forks.known import with_known_forks
 from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.planning.run_inputs import (
-    check_command,
     exclude_nodes,
     hash_inputs_in_background,
     inputs_for_checks,
@@ -47,21 +46,6 @@ class PreparedRun:
     step_options: StepOptions = NO_OPTIONS
 
     @property
-    def arguments(self) -> str:
-        """The plan and the options, as typed after the verb."""
-        return format_plan_arguments(self.plan, self.inputs)
-
-    @property
-    def retry_command(self) -> str:
-        """The command that tries again with a further option. No digest has approved that, so it needs a preview."""
-        if self.approved_digest:
-            return f"runbook preview --check {self.arguments}"
-        options = step_arguments(self.step_options.pause_at, self.step_options.skip)
-        if self.unattended:
-            options.append("--yes")
-        return f"runbook run {self.arguments} {shlex.join(options)}".rstrip()
-
-    @property
     def procedure(self) -> Procedure:
         """The steps of the plan's operation."""
         return procedure_for_plan(self.plan, self.inputs.absent)
@@ -79,10 +63,9 @@ def prepare_run(
 
     Raises UsageError if too many nodes are left out, and Refused if the snapshot cannot be found, or is damaged.
     """
-    _require_ignorable(plan, without, ignored_checks)
-    arguments = format_plan_arguments(plan, RunInputs(absent=tuple(without)).ignoring(ignored_checks))
+    _require_ignorable(plan, ignored_checks)
     plan = with_known_forks(plan, without)
-    plan = store_selection.select_snapshot(plan, f"runbook run {arguments}", sys.stderr)
+    plan = store_selection.select_snapshot(plan, sys.stderr)
     with waiting.showing_activity(sys.stderr, HASHING_MESSAGE):
         inputs, snapshot_note = hash_inputs_in_background(plan, unattended=unattended)
     inputs = inputs.ignoring(ignored_checks)
@@ -93,18 +76,16 @@ def prepare_preview(
     plan: Plan, without: Sequence[str] = (), *, check: bool = False, ignored_checks: Sequence[str] = ()
 ) -> PreparedRun:
     """Return the restore as known without a connection. With ``check``, the checks report a damaged snapshot."""
-    _require_ignorable(plan, without, ignored_checks)
+    _require_ignorable(plan, ignored_checks)
     with waiting.showing_activity(sys.stderr, HASHING_MESSAGE):
         inputs, snapshot_note = inputs_for_checks(plan) if check else offline_inputs(plan)
     inputs = inputs.ignoring(ignored_checks)
     return PreparedRun(plan, exclude_nodes(plan, inputs, without) if without else inputs, snapshot_note)
 
 
-def _require_ignorable(plan: Plan, without: Sequence[str], ignored_checks: Sequence[str]) -> None:
+def _require_ignorable(plan: Plan, ignored_checks: Sequence[str]) -> None:
     edit_step = NextStep(f"$EDITOR {shlex.quote(str(plan.file))}", "correct or remove that entry")
     require_ignorable((entry.check for entry in plan.ignore_checks), PLAN_KEY, edit_step)
-    dry_run = NextStep(
-        check_command(plan, RunInputs(absent=tuple(without))),
-        "shows which checks block the run, and what to do about them",
-    )
+    note = "shows which checks block the run, and what to do about them"
+    dry_run = preview_command(plan).replacing({OPTION: None}, note)
     require_ignorable(ignored_checks, OPTION, dry_run)

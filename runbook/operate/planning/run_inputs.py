@@ -20,7 +20,7 @@ from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.cluster import tools
 from runbook.hosts.connecting import preconnect
 from runbook.model.absent_nodes import require_absent_minority, require_all_fresh_hosts
-from runbook.model.command_lines import format_plan_arguments
+from runbook.model.command_lines import preview_command
 from runbook.model.plan import Plan, RestorePlan, Snapshot
 from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import Command, RunInputs
@@ -48,7 +48,7 @@ def _hash_tools(plan: Plan) -> dict[str, str]:
                 reference="tools-upload-unreadable",
                 facts="no host is changed",
                 meaning="the run did not start",
-                next=(check_command(plan, RunInputs()),),
+                next=(preview_command(plan),),
             ) from error
     return checksums
 
@@ -152,7 +152,7 @@ def fill_in_checksums(plan: Plan, inputs: RunInputs, connect: Callable[[RunInput
             reference="snapshot-not-found",
             facts="no host is changed",
             meaning="the run did not start",
-            next=(f"ls -l {shlex.quote(str(plan.snapshot.path.parent))}", check_command(plan, inputs)),
+            next=(f"ls -l {shlex.quote(str(plan.snapshot.path.parent))}", preview_command(plan)),
         )
     node = plan.snapshot.node
     hash_command = Command(
@@ -169,16 +169,9 @@ def fill_in_checksums(plan: Plan, inputs: RunInputs, connect: Callable[[RunInput
             reference="snapshot-unreadable",
             facts="no host is changed",
             meaning="the run did not start",
-            next=(
-                NextStep(check_command(plan, inputs), f"after correcting spec.snapshot.from, or once {node} answers"),
-            ),
+            next=(preview_command(plan, f"after correcting spec.snapshot.from, or once {node} answers"),),
         )
     return replace(inputs, sha256=result.out.split()[0])
-
-
-def check_command(plan: Plan, inputs: RunInputs) -> str:
-    """Return the command that runs all checks."""
-    return f"runbook preview --check {format_plan_arguments(plan, inputs)}"
 
 
 def inputs_for_checks(plan: Plan) -> tuple[RunInputs, str]:

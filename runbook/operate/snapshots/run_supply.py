@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TextIO
 
-from runbook.base.errors import Halted, NextStep
+from runbook.base.errors import Halted, NextStep, RepeatCommand
 from runbook.guidance import next_steps
 from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.model.plan import Plan, RestorePlan
@@ -36,15 +36,13 @@ from runbook.view.progress import waiting
 class SnapshotSupply:
     """The snapshot of a resumed run: downloaded on demand, and kept until the block ends."""
 
-    def __init__(self, history: RunHistory, sha256: str, retry_command: str) -> None:
+    def __init__(self, history: RunHistory, sha256: str) -> None:
         """Set up the supply of one run's snapshot.
 
-        ``sha256`` identifies the snapshot that the run is bound to. ``retry_command`` is the command that continues the
-        run.
+        ``sha256`` identifies the snapshot that the run is bound to.
         """
         self.history = history
         self.sha256 = sha256
-        self.retry_command = retry_command
         self._stack = contextlib.ExitStack()
 
     def __enter__(self) -> SnapshotSupply:
@@ -90,7 +88,7 @@ class SnapshotSupply:
             error_fields = next_steps.describe_from_journal(self.history, self.history.run_id)
             error_fields["next"] = (
                 *error.next_steps,
-                NextStep(self.retry_command, "after fixing the problem"),
+                RepeatCommand.unchanged("after fixing the problem"),
                 *error_fields["next"][1:],
             )
             raise Halted(

@@ -69,14 +69,14 @@ _HISTORY_GONE_REFERENCES = (*COMPACTION_REFUSALS, "member-data-unreadable", "sna
 
 
 @contextlib.contextmanager
-def local_snapshot(plan: Plan, retry_command: str, stream: TextIO | None) -> Iterator[Plan]:
+def local_snapshot(plan: Plan, stream: TextIO | None) -> Iterator[Plan]:
     """Yield the plan with its snapshot on this machine until the block ends; show the progress on ``stream``.
 
     Downloads nothing if this machine cannot log in to the hosts: the next request to them reports that. Raises Refused
     if the snapshot is unavailable, damaged, or not the one that the plan means.
     """
     with contextlib.ExitStack() as stack:
-        with refusing_if_unavailable(retry_command), caching_downloads(plan, stream):
+        with refusing_if_unavailable(), caching_downloads(plan, stream):
             if _should_fetch(plan):
                 plan = _fetch_and_keep_snapshot(plan.as_restore, stack, stream)
         yield plan

@@ -32,16 +32,15 @@ from runbook.stores.sidecar import Sidecar
 from runbook.view.progress import waiting
 
 
-def select_snapshot(plan: Plan, retry_command: str, stream: TextIO) -> Plan:
+def select_snapshot(plan: Plan, stream: TextIO) -> Plan:
     """Return the plan with the name of the snapshot that it means now; print the name on ``stream``.
 
-    Only other tools' backups and late arrivals are read for that. ``retry_command`` is the command to type again.
-    Raises Refused.
+    Only other tools' backups and late arrivals are read for that. Raises Refused.
     """
     if not isinstance(plan, RestorePlan) or plan.snapshot.store is None or plan.snapshot.name:
         return plan
     source = plan.snapshot
-    with refusing_if_unavailable(retry_command):
+    with refusing_if_unavailable():
         store = open_snapshot_store(plan)
         with caching_downloads(plan, stream), waiting.showing_activity(stream, f"choosing a snapshot in {store.url}"):
             selection = find_in_store(store, plan)

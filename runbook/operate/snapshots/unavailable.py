@@ -6,12 +6,12 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey
-from runbook.base.errors import NextStep, Refused, Unavailable, command
+from runbook.base.errors import NextStep, Refused, RepeatCommand, Unavailable
 from runbook.base.references import references
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.file_kind import DECRYPTED_NAME
 from runbook.hosts.upload import SourceError
-from runbook.model.command_lines import with_source
+from runbook.model.command_lines import run_command
 from runbook.model.plan import Plan, Snapshot, StoreLocation
 from runbook.model.snapshot_url import store_command
 from runbook.sources.copies.given_up import AllGivenUp
@@ -43,16 +43,19 @@ class SourceUndecided(SnapshotUnavailable):
         super().__init__(trouble.what, remedy, reference="newer-backup-unread")
         self._trouble = trouble
 
-    def list_choices(self, command: str) -> list[NextStep]:
+    def list_choices(self) -> list[NextStep]:
         """Return the ways to type this command again: with the newer backup, and with the older one."""
-        newer = NextStep(command, "after fixing the problem")
+        newer = RepeatCommand.unchanged("after fixing the problem")
         if self._trouble.is_unopened:
-            newer = NextStep(
-                with_source(command, DECRYPTED_NAME), "after you have decrypted or unpacked the newer file"
+            newer = RepeatCommand.changing(
+                {"--snapshot": DECRYPTED_NAME}, "after you have decrypted or unpacked the newer file"
             )
         if not self._trouble.older:
             return [newer]
-        return [newer, NextStep(with_source(command, self._trouble.older), "or this, which loses the newer data")]
+        return [
+            newer,
+            RepeatCommand.changing({"--snapshot": self._trouble.older}, "or this, which loses the newer data"),
+        ]
 
 
 class OnlyGivenUpCopies(SnapshotUnavailable):
@@ -60,13 +63,13 @@ class OnlyGivenUpCopies(SnapshotUnavailable):
 
     def __init__(self, trouble: AllGivenUp, plan: Plan) -> None:
         self._offers = trouble.offers
-        best, *_ = self.list_choices(command(("runbook", "run", str(plan.file)), {}))
+        best, *_ = (run_command(plan).replacing({"--snapshot": source}) for source in self._offers)
         remedy = f"to restore that backup anyway, type: {best.command}"
         super().__init__(trouble.what, remedy, reference="backups-given-up")
 
-    def list_choices(self, command: str) -> list[NextStep]:
+    def list_choices(self) -> list[NextStep]:
         """Return this command with each backup that is offered."""
-        return [NextStep(with_source(command, source), note) for source, note in self._offers.items()]
+        return [RepeatCommand.changing({"--snapshot": source}, note) for source, note in self._offers.items()]
 
 
 class SourceUnsigned(SnapshotUnavailable):
@@ -76,20 +79,20 @@ class SourceUnsigned(SnapshotUnavailable):
         super().__init__(trouble.what, trouble.do, reference="snapshot-not-signed")
         self._offers = trouble.offers
 
-    def list_choices(self, command: str) -> list[NextStep]:
+    def list_choices(self) -> list[NextStep]:
         """Return this command with the signed data, if there is any, and with the unsigned file."""
-        return [NextStep(with_source(command, source), note) for source, note in self._offers.items()]
+        return [RepeatCommand.changing({"--snapshot": source}, note) for source, note in self._offers.items()]
 
 
 @contextlib.contextmanager
-def refusing_if_unavailable(retry_command: str) -> Iterator[None]:
+def refusing_if_unavailable() -> Iterator[None]:
     """Turn SnapshotUnavailable into Refused: nothing has been started."""
     try:
         yield
     except SnapshotUnavailable as error:
-        next_steps = [*error.next_steps, NextStep(retry_command, "after fixing the problem")]
+        next_steps = [*error.next_steps, RepeatCommand.unchanged("after fixing the problem")]
         if isinstance(error, SourceUndecided | OnlyGivenUpCopies | SourceUnsigned):
-            next_steps = error.list_choices(retry_command)
+            next_steps = error.list_choices()
         raise Refused(
             f"spec.snapshot.from: {error}",
             reference=error.reference,

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TextIO
 
 from runbook.base.background import run_in_thread
-from runbook.base.errors import Halted, NextStep, NotFound, Refused, UsageError
+from runbook.base.errors import Halted, NextStep, NotFound, Refused, RepeatCommand, UsageError
 from runbook.base.references import references
 from runbook.etcd_files.objects.encryption import EncryptionKey, load_keys
 from runbook.etcd_files.objects.index import Index
@@ -46,7 +46,6 @@ _NEEDS_BACKUP_TEXT = (
 
 def capture_deleted_objects(
     plan: Plan,
-    retry_command: str,
     stream: TextIO,
     *,
     save_copies: bool = True,
@@ -85,7 +84,7 @@ def capture_deleted_objects(
         )
         error.facts = "nothing was changed"
         error.next = (
-            error.next if error.reference == "revert-empty" else (NextStep(retry_command, "after fixing the problem"),)
+            error.next if error.reference == "revert-empty" else (RepeatCommand.unchanged("after fixing the problem"),)
         )
         error.meaning = _NEEDS_BACKUP_TEXT if is_compacted else " ".join(references()[error.reference])
         if isinstance(error, NotFound) and error.instead:
@@ -108,16 +107,14 @@ def open_sources(plan: Plan, stream: TextIO) -> Iterator[DeletionSources]:
             yield DeletionSources(plan, keys, stack, stream, ObjectReader(ask, target))
 
 
-def capture_for_resume(plan: Plan, history: RunHistory, retry_command: str, stream: TextIO) -> Plan:
+def capture_for_resume(plan: Plan, history: RunHistory, stream: TextIO) -> Plan:
     """Return the plan with its deleted objects, if the host does not have them yet. Raises Halted."""
     if not cluster_objects.undelete_entries(plan) or history.status in ROLLBACK_STATUSES:
         return plan
     if history.steps.get(history.step_with_effect(Effect.STAGES_OBJECTS)) in FINISHED:
         return plan
     try:
-        return capture_deleted_objects(
-            plan, retry_command, stream, approved_copies=deleted_copies.copies_by_entry(history.findings)
-        )
+        return capture_deleted_objects(plan, stream, approved_copies=deleted_copies.copies_by_entry(history.findings))
     except Refused as error:
         raise Halted(
             error.message, reference=error.reference, **next_steps.describe_from_journal(history, history.run_id)

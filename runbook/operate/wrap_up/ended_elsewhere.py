@@ -23,7 +23,7 @@ def close_if_ended_elsewhere(run: Run, journal: Journal, history: RunHistory) ->
     if history.closed or history.finishing or history.is_unsigned or not history.has_had_files_on_hosts:
         return False
     try:
-        plan, inputs = load_plan_and_inputs(run, history, "")
+        plan, inputs = load_plan_and_inputs(run, history)
         connect = host_connector(plan, READ_ONLY_CLAIM)
     except RunbookError:  # without the hosts' word, the journal stands
         return False

@@ -80,7 +80,7 @@ def make_content_reader(run: Run) -> Callable[[], PageContent]:
     plan = None
     inputs = None
     with contextlib.suppress(RunbookError):  # the journal is enough for the page
-        plan, inputs = approved_plan.load_plan_and_inputs(run, history, f"runbook serve {run.id}")
+        plan, inputs = approved_plan.load_plan_and_inputs(run, history)
 
     def read() -> PageContent:
         # Before the journal: an engine that ends in between has written its last line.

@@ -91,7 +91,7 @@ def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: F
     etcd, follower = site.members[0], site.follow()
     deleted = etcd.delete(KEY)
     follower.run_round()
-    with local_snapshot(plan := site.plan("latest"), "again", None) as built:
+    with local_snapshot(plan := site.plan("latest"), None) as built:
         data, account = built.snapshot.path.read_bytes(), built.snapshot.recovery_report
         assert plan_digest(built) == plan_digest(plan)
     etcd.call("kv/compaction", revision=(last := etcd.put("later")), physical=True)
@@ -100,7 +100,7 @@ def test_a_resumed_run_builds_the_same_bytes_and_moments_find_their_base(site: F
     latest = site.build()
     assert latest["revision"] == last
     assert latest["base"] == site.files(".age")[1].name
-    with local_snapshot(replace(plan, snapshot=pin_source(plan.snapshot, account)), "again", None) as again:
+    with local_snapshot(replace(plan, snapshot=pin_source(plan.snapshot, account)), None) as again:
         assert again.snapshot.path.read_bytes() == data
     assert site.build("until=before-delete:configmap/shop/a")["revision"] == deleted - 1
     assert_fails(lambda: site.build("until=1"), code=3, reference="moment-outside-window")
@@ -129,7 +129,7 @@ def test_a_follower_warns_if_the_disk_of_its_store_is_not_mounted(site: Followed
     unmounted_here(monkeypatch, site.home, site.shelf.path)
     site.follow()
     assert f"warning: on this machine, {site.shelf.path} is in /etc/fstab" in capsys.readouterr().out
-    with local_snapshot(site.plan("latest"), "again", None) as built:
+    with local_snapshot(site.plan("latest"), None) as built:
         assert SnapshotChoice().applies(built)
         assert ["is not mounted" in one.saw for one in SnapshotChoice().judge(built, None, {})] == [True]
 
@@ -315,9 +315,7 @@ def test_a_cluster_that_was_restored_without_a_bump_gets_a_base(site: FollowedSt
 
 def test_latest_verified_warns_of_a_newer_log(site: FollowedStore) -> None:
     def list_warnings() -> list[str]:
-        return [
-            one.id for one in select_snapshot(site.plan("latest=verified"), "again", io.StringIO()).snapshot.warnings
-        ]
+        return [one.id for one in select_snapshot(site.plan("latest=verified"), io.StringIO()).snapshot.warnings]
 
     follower = site.follow()
     assert list_warnings() == []

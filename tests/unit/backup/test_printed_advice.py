@@ -48,7 +48,7 @@ def ship_writes(history, base, hours, key="/registry/leases/a/b"):
 
 
 def restore(history, source):
-    with local_snapshot(load(history.plan(source)), "again", None) as built:
+    with local_snapshot(load(history.plan(source)), None) as built:
         return built.snapshot.recovery_report
 
 
@@ -150,7 +150,7 @@ def test_the_latest_moment_is_a_snapshot_that_no_log_reaches(history, monkeypatc
 @pytest.mark.parametrize("intact", [pytest.param(0, id="the first segment"), pytest.param(2, id="a later segment")])
 def test_the_warning_of_a_newer_log_stops_at_its_gap(history, spoil, intact):
     spoil(ship_writes(history, history.save(10), [9, 8, 7, 6])[intact])
-    (warning,) = select_snapshot(load(history.plan(history.shelf.url)), "again", io.StringIO()).snapshot.warnings
+    (warning,) = select_snapshot(load(history.plan(history.shelf.url)), io.StringIO()).snapshot.warnings
     assert "broken" in warning.saw
     assert f"revision {REVISION + 4}" not in warning.saw
     if intact:

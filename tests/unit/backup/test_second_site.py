@@ -51,7 +51,7 @@ COPIES = pytest.mark.parametrize("copy", [with_cp, with_rclone, newest_first])
 
 def build(plan):
     """Return the bytes that a run would restore, and the IDs of what it would warn of."""
-    with local_snapshot(plan, "again", None) as built:
+    with local_snapshot(plan, None) as built:
         return built.snapshot.path.read_bytes(), [warning.id for warning in built.snapshot.warnings]
 
 

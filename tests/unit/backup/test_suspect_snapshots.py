@@ -219,7 +219,7 @@ def test_verify_keeps_the_mark_and_every_selection_warns(backups: Backups) -> No
     assert suspect.name in listed["warnings"][0]
     for end, warning in (("?latest=verified", "newer-suspect"), (f"/{suspect.name}", "suspect")):
         plan = restore(**{"from": backups.shelf.url + end})
-        chosen = select_snapshot(plan, "again", io.StringIO())
+        chosen = select_snapshot(plan, io.StringIO())
         assert ([one.id for one in chosen.snapshot.warnings], plan_digest(chosen)) == ([warning], plan_digest(plan))
 
 

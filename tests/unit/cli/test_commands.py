@@ -554,7 +554,7 @@ def test_not_confirmed_and_interrupted_at_the_question_say_that_nothing_was_chan
 
     responder.patch.setattr("sys.stdin", stdin)
     with pytest.raises(RunbookError) as caught:
-        build_confirmer(False, "runbook finish x")("Remove it?")
+        build_confirmer(False)("Remove it?")
     error = caught.value
     assert error.code == code
     assert error.next == ("runbook finish x",)

@@ -111,7 +111,7 @@ def test_run_asks_for_the_plans_name(monkeypatch: pytest.MonkeyPatch, answer: st
     terminal = io.StringIO(f"{answer}\n")
     monkeypatch.setattr(terminal, "isatty", lambda: True)
     monkeypatch.setattr(sys, "stdin", terminal)
-    ask = build_confirmer(False, "runbook run plan.yaml", expected_answer="prod")
+    ask = build_confirmer(False, expected_answer="prod")
     if good:
         ask("Restore?")
         return

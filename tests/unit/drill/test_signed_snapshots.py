@@ -33,11 +33,11 @@ def test_a_newer_snapshot_without_a_signature_is_refused(drills: Drills) -> None
     newest = f"{drills.shelf.url}?latest=verified"
     drills.type("snapshot", "verify", newest)  # rewrites the sidecar
     restoring = restore(**{"from": newest}, **required)
-    genuine = select_snapshot(restoring, "again", io.StringIO()).snapshot.name
+    genuine = select_snapshot(restoring, io.StringIO()).snapshot.name
     assert "signed" in drills.run(snapshot=required)["drill"]["passedTests"]
     forged = drills.put(hours=-0.01)
     with pytest.raises(Refused, match=f"{forged.name}.*{genuine}"):
-        select_snapshot(restoring, "again", io.StringIO())
+        select_snapshot(restoring, io.StringIO())
     for choose in ("latest-verified", "random"):
         assert drills.run(code=3, snapshot={**required, "choose": choose})["reference"] == "snapshot-not-signed"
 

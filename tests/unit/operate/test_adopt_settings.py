@@ -138,7 +138,7 @@ def test_local_checks_that_an_adoption_brings_do_not_run(place: AdoptionScene, g
     words = tuple(f"root@{host}" for host in HOSTS.values())
     adoption = takeover.take_over(AdoptRequest(words, given), Ssh(), place.connect)  # type: ignore[arg-type]
     assert [check.name for check in adoption.withheld_checks] == ["payments"]
-    plan, inputs = load_plan_and_inputs(adoption.run, replay_run(adoption.run), "runbook resume")
+    plan, inputs = load_plan_and_inputs(adoption.run, replay_run(adoption.run))
     assert [check.on for check in plan.verify.checks] == [local_checks.WITHHELD, "m1"]
     assert OwnChecks().local_commands(plan, inputs) == []
     (finding,) = HeldBack().judge(plan, inputs, {})
@@ -150,7 +150,7 @@ def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: AdoptionScene
     begun(place, PLAN + "  notify: [{urlFrom: {env: A}}, {urlFrom: {env: B}, headersFrom: {env: TOKEN}}]\n")
     words = tuple(f"root@{host}" for host in HOSTS.values())
     adoption = takeover.take_over(AdoptRequest(words, {}), Ssh(), place.connect)
-    plan, _ = load_plan_and_inputs(adoption.run, replay_run(adoption.run), "runbook resume")
+    plan, _ = load_plan_and_inputs(adoption.run, replay_run(adoption.run))
     assert [webhook.url_from.env for webhook in plan.notify] == ["A"]
 
 
@@ -167,7 +167,7 @@ def test_adopted_local_checks_run_once_their_digest_is_approved(place: AdoptionS
     assert local_checks.accept_approval(history, history.unapproved_digest, RUN)
     with run.locked() as book:
         book.append("local", {"digest": history.unapproved_digest})
-    plan, inputs = load_plan_and_inputs(run, replay_run(run), "runbook resume")
+    plan, inputs = load_plan_and_inputs(run, replay_run(run))
     assert [str(command.argv[-1]) for command in OwnChecks().local_commands(plan, inputs)] == ["curl -fsS http://p"]
     place.machine("c")
     assert place.adopt().history.unapproved_digest == history.unapproved_digest, (
@@ -185,7 +185,7 @@ def test_the_runs_own_copy_of_the_plan_is_no_approval(place: AdoptionScene, tmp_
     other.write_text(PLAN + CHECKS.replace("payments", "mine"))
     for file, withheld in ((run.plan_path, True), (other, False)):
         history = replay_run(run)
-        plan, _ = load_plan_and_inputs(run, history, "runbook resume", use_saved_settings=False)
+        plan, _ = load_plan_and_inputs(run, history, use_saved_settings=False)
         newer = apply_settings_file(plan, file, history)
         assert (newer.verify.checks[0].on == local_checks.WITHHELD) == withheld
         with run.locked() as book:
@@ -214,7 +214,7 @@ def test_an_edited_copy_of_the_settings_is_not_used(place: AdoptionScene) -> Non
     run = place.adopt("m1").run
     run.settings_path.write_text(PLAN.replace("jump: bastion", "jump: evil"))
     with pytest.raises(UsageError, match="SHA-256") as caught:
-        load_plan_and_inputs(run, replay_run(run), "runbook resume")
+        load_plan_and_inputs(run, replay_run(run))
     assert any("--plan" in command for command in caught.value.next)
 
 

@@ -41,13 +41,13 @@ def plan(tmp_path, monkeypatch):
 def test_a_file_that_is_not_packed_stays_on_its_node(plan, content):
     if content:
         plan.snapshot.path.write_bytes(content)
-    with snapshot_supply.local_snapshot(plan, "", None) as here:
+    with snapshot_supply.local_snapshot(plan, None) as here:
         assert here is plan
 
 
 def test_a_packed_snapshot_is_unpacked_for_the_run_and_again_for_its_resume(plan, tmp_path):
     plan.snapshot.path.write_bytes(gzip.compress(GOOD))
-    with snapshot_supply.local_snapshot(plan, "", None) as here:
+    with snapshot_supply.local_snapshot(plan, None) as here:
         assert (here.snapshot.node, here.snapshot.path.read_bytes() == GOOD) == (None, True)
         assert (plan_digest(here), list(pinned_differences(here, plan))) == (plan_digest(plan), [])
         header = run_header._snapshot_fields(here)
@@ -55,17 +55,17 @@ def test_a_packed_snapshot_is_unpacked_for_the_run_and_again_for_its_resume(plan
     (file := tmp_path / "plan.yaml").write_bytes(plan.text)
     header |= {"plan_base": str(tmp_path), "plan_sha256": hashlib.sha256(plan.text).hexdigest()}
     history = RunHistory(effects={}, header=header | {"snapshot_sha256": SHA256})
-    resumed, _ = approved_plan.load_plan_and_inputs(SimpleNamespace(id="r", plan_path=file), history, "")
+    resumed, _ = approved_plan.load_plan_and_inputs(SimpleNamespace(id="r", plan_path=file), history)
     for one in (resumed, approved_plan.apply_settings_file(resumed, file, history)):
-        with run_supply.SnapshotSupply(history, SHA256, "") as supply:
+        with run_supply.SnapshotSupply(history, SHA256) as supply:
             assert supply.fetch(one).snapshot.path.read_bytes() == GOOD
 
 
 def test_a_directory_is_refused_with_the_url_that_chooses_in_it(plan):
     plan = plan_of(url := f"host://m1{plan.snapshot.path.parent}")
-    with pytest.raises(Refused) as caught, snapshot_supply.local_snapshot(plan, "", None):
+    with pytest.raises(Refused) as caught, snapshot_supply.local_snapshot(plan, None):
         pass
     assert f"write {url}/" in caught.value.message
     (plan.snapshot.path / "etcd.db").write_bytes(GOOD)
-    with snapshot_supply.local_snapshot(plan_of(f"{url}/"), "", None) as here:
+    with snapshot_supply.local_snapshot(plan_of(f"{url}/"), None) as here:
         assert here.snapshot.path.read_bytes() == GOOD

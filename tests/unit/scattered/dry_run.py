@@ -39,7 +39,7 @@ def make_plan(home: Path, snapshot: dict[str, object]) -> Plan:
 def choose_latest(home: Path, store: Path) -> tuple[float, str]:
     """Return the last write of what ``?latest`` restores, and its warnings of newer copies; (0, "") if it refuses."""
     plan = make_plan(home, {"from": f"{store.as_uri()}?latest"})
-    with contextlib.suppress(Refused), local_snapshot(plan, "again", None) as fetched:
+    with contextlib.suppress(Refused), local_snapshot(plan, None) as fetched:
         report = fetched.snapshot.recovery_report
         warnings = [warning.saw for warning in fetched.snapshot.warnings if warning.id == "newer-copy"]
         warnings += [note["saw"] for note in (report.notes if report else ()) if note["id"] == "newer-copy"]
@@ -60,7 +60,7 @@ def summarize(home: Path, source: SnapshotCandidate, open_disks: Callable[[str],
 
     with (
         mock.patch.object(recovered_snapshot, "open_host_disks", open_host_disks),
-        local_snapshot(make_plan(home, snapshot), "again", None) as plan,
+        local_snapshot(make_plan(home, snapshot), None) as plan,
     ):
         restored = content.read(plan.snapshot.path)
         no_answers = [(node, None) for node in plan.nodes]

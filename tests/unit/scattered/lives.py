@@ -223,7 +223,7 @@ def _restore(home: Path, source: str, known: Forks, life: Life) -> tuple[State, 
     plan = replace(dry_run.make_plan(home, {"from": source}), forks=known)
     # The plan's hosts are made up, so their addresses must not speak against any backup.
     any_members = mock.patch.object(snapshot_supply, "wanted_cluster", return_value=WantedCluster())
-    with any_members, snapshot_supply.local_snapshot(plan, "again", None) as fetched:
+    with any_members, snapshot_supply.local_snapshot(plan, None) as fetched:
         restored = content.read(fetched.snapshot.path)
     (state,) = (one for one in life.states if (one.revision, one.at) == (restored.revision, int(restored.renewed)))
     return state, "\n".join(warning.saw for warning in fetched.snapshot.warnings)

@@ -108,7 +108,7 @@ def test_a_plan_can_name_the_log_of_revisions_that_were_used_twice(triage, tmp_p
     *_, base = (one for one in place_store(triage, "first") if one.kind == "base")
     site, last = FollowedStore(tmp_path, ()), triage.pool.states["first"][-1]
     site.shelf, site.keys = FilledStore(tmp_path / "m1/backup"), {"identityFile": str(triage.pool.key)}
-    with local_snapshot(site.plan(f"latest&name={base.origin.name}&until={last.revision}"), "again", None) as plan:
+    with local_snapshot(site.plan(f"latest&name={base.origin.name}&until={last.revision}"), None) as plan:
         built = content.read(plan.snapshot.path)
     assert built.revision == last.revision
     assert built.renewed == last.at

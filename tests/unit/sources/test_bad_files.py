@@ -162,7 +162,7 @@ COMMANDS = {
         Use.RESTORE,
         lambda file: check(file, lambda plan: snapshot_supply.local_snapshot_for_checks(plan, io.StringIO())),
     ),
-    "run": (Use.RESTORE, lambda file: check(file, lambda plan: snapshot_supply.local_snapshot(plan, "", None))),
+    "run": (Use.RESTORE, lambda file: check(file, lambda plan: snapshot_supply.local_snapshot(plan, None))),
     "verify": (Use.TRUST, lambda file: require_verdict("snapshot", "verify", file)),
     "fetch": (Use.TRUST, lambda file: require_verdict("snapshot", "fetch", file.as_uri(), "-o", "out/fetched.db")),
     "push": (Use.TRUST, lambda file: require_verdict("snapshot", "push", file, "out", "--name=prod", "--new-cluster")),

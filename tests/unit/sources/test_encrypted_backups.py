@@ -22,6 +22,7 @@ from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore
 from runbook.triage.run import replay
 from tests.support.cron_backups import at_revision, write
+from tests.support.driver.in_process import pretend_typed
 from tests.support.encrypted_backups import ENCRYPTED, NOISE, WITH_HEADERS, armour
 from tests.support.foreign_backups import plan_of
 from tests.support.golden import golden
@@ -47,9 +48,9 @@ def home(tmp_path, monkeypatch):
 
 def supply(source):
     """Return the revision of the snapshot that a run would send to the hosts."""
-    command = "runbook run plan.yaml --snapshot cron"
-    plan = store_selection.select_snapshot(plan_of(source), command, io.StringIO())
-    with snapshot_supply.local_snapshot(plan, command, None) as supplied:
+    pretend_typed("run", "plan.yaml", "--snapshot", "cron")
+    plan = store_selection.select_snapshot(plan_of(source), io.StringIO())
+    with snapshot_supply.local_snapshot(plan, None) as supplied:
         return content.read(supplied.snapshot.path).revision
 
 

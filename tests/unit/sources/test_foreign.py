@@ -60,7 +60,7 @@ def cron(home):
 def supply(source, **more):
     """Return the snapshot that a run would send to the hosts, and its revision."""
     plan = plan_of(source, **more)
-    with snapshot_supply.local_snapshot(store_selection.select_snapshot(plan, "", io.StringIO()), "", None) as here:
+    with snapshot_supply.local_snapshot(store_selection.select_snapshot(plan, io.StringIO()), None) as here:
         return here.snapshot, content.read(here.snapshot.path).revision
 
 

@@ -96,12 +96,12 @@ def test_if_every_snapshot_was_given_up_the_refusal_has_a_command_that_works(his
     mistake = history.save(4)
     write_record(history.shelf.path, make_fork(REVISION - 1, hours_ago=3))
     plan = history.plan(f"{history.shelf.url}?{choice}")
-    with pytest.raises(Refused) as refusal, local_snapshot(load(plan), f"runbook run {plan} --without m3", None):
+    with pytest.raises(Refused) as refusal, local_snapshot(load(plan), None):
         pass
     assert refusal.value.reference == "backups-given-up"
     *words, source = shlex.split(refusal.value.next[0].command)
     assert words == ["runbook", "run", str(plan), "--without", "m3", "--snapshot"]
-    with local_snapshot(load(history.plan(source)), "again", None) as fetched:
+    with local_snapshot(load(history.plan(source)), None) as fetched:
         assert fetched.snapshot.name == mistake.name
 
 

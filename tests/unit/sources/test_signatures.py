@@ -48,7 +48,7 @@ def history(tmp_path):
 def restore(plan, source=""):
     """Fetch what `run PLAN --snapshot SOURCE` would restore, and return the name of its file in the store."""
     typed = snapshot_option.make_absolute(source) if source else ""
-    with local_snapshot(load_with_warnings(plan, snapshot=typed)[0], f"runbook run {plan}", None) as fetched:
+    with local_snapshot(load_with_warnings(plan, snapshot=typed)[0], None) as fetched:
         report = fetched.snapshot.recovery_report
         return report.base if report else fetched.snapshot.name
 
@@ -140,7 +140,7 @@ def test_a_name_alone_does_not_lift_the_requirement(history):
 
 def judge_choice(plan, source):
     """Return the findings about the choice of `run PLAN --snapshot SOURCE`."""
-    with local_snapshot(load_with_warnings(plan, snapshot=source)[0], f"runbook run {plan}", None) as fetched:
+    with local_snapshot(load_with_warnings(plan, snapshot=source)[0], None) as fetched:
         return list(SnapshotChoice().judge(fetched, RunInputs(), {})) if SnapshotChoice().applies(fetched) else []
 
 
@@ -161,7 +161,7 @@ def test_a_signed_source_has_no_warning(history):
 
 def test_the_end_of_a_log_is_not_named_if_there_is_no_log(history):
     history.save(3)
-    with local_snapshot(load(history.plan(**history.signed)), "again", None) as fetched:
+    with local_snapshot(load(history.plan(**history.signed)), None) as fetched:
         notes = {note["id"]: note["saw"] for note in fetched.snapshot.recovery_report.notes}
     assert notes["moment"].endswith("the state of the snapshot itself")
 
@@ -246,7 +246,7 @@ def test_an_unsigned_record_of_a_fork_hides_no_signed_snapshot_in_silence(histor
     newest = history.save(1, revision=REVISION + 9)
     write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
     plan = history.plan(f"{history.shelf.url}?{selector}", **history.signed)
-    with local_snapshot(load(plan), "again", None) as fetched:
+    with local_snapshot(load(plan), None) as fetched:
         (warning,) = (warning for warning in fetched.snapshot.warnings if warning.id == GIVEN_UP)
     assert newest.name in warning.do
 
@@ -321,5 +321,5 @@ def test_an_unsigned_record_of_a_fork_does_not_excuse_an_unsigned_segment(histor
 def test_one_segment_of_a_stranger_is_noticed(history):
     first, _ = history.ship(history.save(3), [2, 1])
     os.chown(first, 65534, -1)
-    with local_snapshot(load(history.plan()), "again", None) as fetched:
+    with local_snapshot(load(history.plan()), None) as fetched:
         assert STRANGE_OWNER in [warning.id for warning in fetched.snapshot.warnings]

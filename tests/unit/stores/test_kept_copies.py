@@ -69,8 +69,8 @@ class Bastion:
         held_copy.release_all()
         source = replace(build_plan_snapshot({"from": f"{self.shelf.url}?latest=verified"}, self.home), **fields)
         screen = io.StringIO()
-        chosen = store_selection.select_snapshot(replace(self.plan, snapshot=source), "", screen)
-        with snapshot_supply.local_snapshot(chosen, "", screen) as here:
+        chosen = store_selection.select_snapshot(replace(self.plan, snapshot=source), screen)
+        with snapshot_supply.local_snapshot(chosen, screen) as here:
             self.said = screen.getvalue()
             return here.snapshot.path.read_bytes()
 

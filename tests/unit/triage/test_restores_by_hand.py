@@ -66,7 +66,7 @@ def triage(site, **found):
 
 
 def choose_latest(site):
-    with local_snapshot(site.plan("latest"), "again", None) as plan:
+    with local_snapshot(site.plan("latest"), None) as plan:
         return plan.snapshot
 
 
@@ -120,7 +120,7 @@ def deliver(site, file, how):
 
 
 def list_warnings(site, query):
-    with local_snapshot(site.plan(query), "again", None) as plan:
+    with local_snapshot(site.plan(query), None) as plan:
         return [warning.saw for warning in plan.snapshot.warnings]
 
 

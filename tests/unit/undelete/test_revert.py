@@ -63,9 +63,7 @@ def build_plan(target, source, **keys):
 def select(world, to, target="namespace/shop", **keys):
     """Return the parcel of a revert. ``to`` is a revision or a source."""
     source = f"member://freshest?until={to}" if isinstance(to, int) else to
-    return deleted_objects.capture_deleted_objects(
-        build_plan(target, source, **keys), "", io.StringIO()
-    ).deleted_objects
+    return deleted_objects.capture_deleted_objects(build_plan(target, source, **keys), io.StringIO()).deleted_objects
 
 
 def list_work(packed):
@@ -234,9 +232,7 @@ def test_a_resumed_run_does_not_select_a_change_from_after_the_question(world, s
     world.put(change(shop["changed"], data={"value": "after the question"}))
     saved = KeptCopy.with_name(find_note(packed, note_ids.SOURCE).copies[0])
     plan = build_plan("cm/shop/changed", f"member://freshest?until={before}")
-    resumed = deleted_objects.capture_deleted_objects(
-        plan, "", io.StringIO(), approved_copies={"cm/shop/changed": saved}
-    )
+    resumed = deleted_objects.capture_deleted_objects(plan, io.StringIO(), approved_copies={"cm/shop/changed": saved})
     assert resumed.deleted_objects == packed
     assert KeptCopy.list_all() == [], "an undelete must not take it for a deletion"
 

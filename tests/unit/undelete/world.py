@@ -123,7 +123,7 @@ class World:
         """Go as far as the prompt. Return its findings, by what they are about."""
         plan = repair_plans.plan("; ".join(f"undelete: {one}" for one in entries))
         self.screen = io.StringIO()
-        self.plan = deleted_objects.capture_deleted_objects(plan, "", self.screen, **how)
+        self.plan = deleted_objects.capture_deleted_objects(plan, self.screen, **how)
         self.findings = self.judged(Undeletable(), self.plan)
         return {one.data.get("about"): one for one in self.findings}
 
