@@ -17,7 +17,7 @@ from typing import Any
 from urllib.parse import quote
 
 from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, choose_identity_file, read_identities
-from runbook.base.errors import NextStep, Refused, UsageError
+from runbook.base.errors import NextStep, Refused, RepeatCommand, UsageError
 from runbook.base.redaction.typed import mask_input
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.model.backup_plan import Backup
@@ -105,13 +105,8 @@ def load_backup_plan(path: Path, tell: Tell) -> Backup:
     return backup
 
 
-def open_store_argument(
-    argument: str, tell: Tell, endpoint: str = "", region: str = "", typed: str = ""
-) -> StoreArgument:
-    """Open the store that a plan, a directory or a URL names. Raises UsageError, Refused, PlanErrors.
-
-    ``typed`` is the command line, to try again.
-    """
+def open_store_argument(argument: str, tell: Tell, endpoint: str = "", region: str = "") -> StoreArgument:
+    """Open the store that a plan, a directory or a URL names. Raises UsageError, Refused, PlanErrors."""
     if argument and "://" not in argument and os.path.isdir(argument):
         argument = Path(argument).resolve().as_uri()
     if "://" not in argument:
@@ -130,20 +125,18 @@ def open_store_argument(
             next=("runbook snapshot list --help",),
         )
     location = StoreLocation(argument, endpoint, region)
-    with translate_errors([NextStep(typed or store_command("list", location), "once the problem is fixed")]):
+    with translate_errors([RepeatCommand.unchanged("once the problem is fixed")]):
         return StoreArgument(argument, location, open_store(location, None, tell))
 
 
-def open_listed_store(
-    argument: str, tell: Tell, endpoint: str = "", region: str = "", typed: str = ""
-) -> StoreArgument:
+def open_listed_store(argument: str, tell: Tell, endpoint: str = "", region: str = "") -> StoreArgument:
     """Open a store as :func:`open_store_argument` does, but also accept a restore plan.
 
     A restore plan stands for the store of its source.
     """
     path = Path(argument)
     if "://" in argument or os.path.isdir(path) or planfile.read_kind(path, BACKUP, RESTORE) == BACKUP:
-        return open_store_argument(argument, tell, endpoint, region, typed)
+        return open_store_argument(argument, tell, endpoint, region)
     plan = planfile.load(path)
     planned = (plan.snapshot.base or plan.snapshot).store if isinstance(plan, RestorePlan) else None
     if not (planned and isinstance(plan, RestorePlan)):

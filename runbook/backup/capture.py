@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from runbook.backup.etcd_tools import LocalTool
-from runbook.base.errors import HostLocked, NextStep, Refused, RunbookError
+from runbook.base.errors import HostLocked, Refused, RepeatCommand, RunbookError
 from runbook.base.shell import load
 from runbook.base.text import duration
 from runbook.base.untrusted import parse_digits
@@ -237,11 +237,7 @@ class Capture:
             reference="host-locked",
             facts="no snapshot was taken, and nothing was changed",
             meaning="existing snapshots are unchanged",
-            next=(
-                NextStep(
-                    f"runbook snapshot save {self._plan_argument}", "try again once the other snapshot is complete"
-                ),
-            ),
+            next=(RepeatCommand.unchanged("try again once the other snapshot is complete"),),
         )
 
     @property
@@ -264,7 +260,7 @@ class Capture:
             meaning="the cluster is unchanged; the previous snapshot is still the newest",
             next=(
                 f"runbook snapshot list {self._plan_argument}",
-                NextStep(f"runbook snapshot save {self._plan_argument}", "once the problem is fixed"),
+                RepeatCommand.unchanged("once the problem is fixed"),
             ),
         )
 

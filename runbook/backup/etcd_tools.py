@@ -8,12 +8,11 @@ from __future__ import annotations
 import errno
 import hashlib
 import os
-import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from runbook.base.errors import NextStep, Refused
+from runbook.base.errors import Refused, RepeatCommand
 from runbook.cluster.tools import ETCD_TOOLS, tools_in_directory
 from runbook.model.plan import Plan
 
@@ -69,5 +68,5 @@ def _read_tool(plan: Plan, path: Path) -> LocalTool:
             reference="tools-upload-unreadable",
             facts="no host was asked, and no snapshot was taken",
             meaning="the previous snapshot is still the newest",
-            next=(NextStep(f"runbook snapshot save {shlex.quote(str(plan.file))}", "once the problem is fixed"),),
+            next=(RepeatCommand.unchanged("once the problem is fixed"),),
         ) from error

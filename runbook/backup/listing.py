@@ -10,7 +10,7 @@ from typing import Any
 from runbook.backup import other_backups, other_tools_window, window_rows
 from runbook.backup.arguments import StoreArgument, translate_errors
 from runbook.backup.recovery_window import RecoveryWindow, find_own_window
-from runbook.base.errors import NextStep
+from runbook.base.errors import RepeatCommand
 from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, plural, rough_age, size
 from runbook.members.choice_warnings import warning_about_newer_suspects
@@ -51,15 +51,13 @@ def list_store(
     *,
     read_all: bool,
     max_age: float | None = None,
-    typed: str = "",
 ) -> Listing:
     """List the store. Without ``read_all``, only the metadata files that decide the answer are read.
 
     With a ``max_age`` in seconds, another tool's file counts only once it was read.
-    ``typed`` is the command line, to try again.
     """
     store = argument.store
-    retry = NextStep(typed or argument.command_line("list"), "once the problem is fixed")
+    retry = RepeatCommand.unchanged("once the problem is fixed")
     with translate_errors([retry]), store.cached_listing():
         contents = catalogue.read(store, now) if read_all else catalogue.read_overview(store, now)
         members = argument.restore.members if argument.restore else ()

@@ -17,7 +17,7 @@ from runbook.backup.capture import TIDY, capture_directory
 from runbook.backup.etcd_tools import upload_names
 from runbook.backup.unfinished_run import Ask, lock_question, locked_error, parse_holder, require_no_outage
 from runbook.base import untrusted
-from runbook.base.errors import HostLocked, NextStep, Refused
+from runbook.base.errors import HostLocked, Refused, RepeatCommand
 from runbook.checks.preflight import client_access, etcd_tools, workspace
 from runbook.cluster import etcd, kubeadm_certificates, tools
 from runbook.cluster.etcd import EndpointStatus
@@ -405,7 +405,7 @@ def _no_member_error(backup: Backup, reports: Sequence[_HostReport]) -> Refused:
         reference="no-member-fit",
         facts="no snapshot was taken, and nothing was changed",
         meaning="the previous snapshot is still the newest",
-        next=(snapshot_command("list", backup), NextStep(snapshot_command("save", backup), "once one member is fixed")),
+        next=(snapshot_command("list", backup), RepeatCommand.unchanged("once one member is fixed")),
     )
 
 
@@ -416,7 +416,7 @@ def _several_clusters_error(backup: Backup, candidates: Sequence[_HostReport]) -
         reference="several-clusters",
         facts="no snapshot was taken, and nothing was changed",
         meaning="a member was restored or started alone; only you can say which cluster to save",
-        next=(NextStep(snapshot_command("save", backup), "with a plan that has only the nodes of one cluster"),),
+        next=(RepeatCommand.unchanged("with a plan that has only the nodes of one cluster"),),
     )
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
@@ -18,14 +17,14 @@ from runbook.backup.differing_members import LISTING_TIMEOUT
 from runbook.backup.earlier_snapshots import EarlierSnapshots
 from runbook.backup.etcd_tools import LocalTool, read_uploads
 from runbook.backup.inspection import Inspection
-from runbook.backup.member_choice import ChosenMember, choose, snapshot_command, targets
+from runbook.backup.member_choice import ChosenMember, choose, targets
 from runbook.backup.plain_snapshots import Destination
 from runbook.backup.signing import Signing
 from runbook.backup.suspicion import Baseline
 from runbook.backup.unfinished_run import read_holder, require_no_outage
 from runbook.base import untrusted
 from runbook.base.background import run_in_thread
-from runbook.base.errors import NextStep, Refused
+from runbook.base.errors import NextStep, Refused, RepeatCommand
 from runbook.base.text import size
 from runbook.cluster import etcd, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX
@@ -269,7 +268,7 @@ def _find_shortfall(backup: Backup, sidecar: Sidecar, bundle_failure: str) -> Re
     if not bundle_failure:
         return None
     how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
-    steps = [NextStep(snapshot_command("save", backup), "once the problem is fixed")]
+    steps = [RepeatCommand.unchanged("once the problem is fixed")]
     if sidecar.suspect:
         steps.insert(0, NextStep("runbook triage --help", "triage finds out whether the cluster has lost its data"))
     return Refused(
@@ -290,7 +289,7 @@ def _find_exposure(backup: Backup, sidecar: Sidecar) -> Refused | None:
         reference="sudo-records-secrets",
         facts=f"the snapshot was stored as {sidecar.name}",
         meaning="the backup is usable; protect or delete the recordings, which are usually in /var/log/sudo-io",
-        next=(NextStep(snapshot_command("save", backup), "once the problem is fixed"),),
+        next=(RepeatCommand.unchanged("once the problem is fixed"),),
     )
 
 
@@ -322,7 +321,7 @@ def _no_leader_error(backup: Backup, member: str, facts: str) -> Refused:
         meaning="the cluster has lost its quorum, or runs without this member; other members may have later writes",
         next=(
             NextStep("runbook triage --help", "triage finds out which it is"),
-            NextStep(snapshot_command("save", backup), "once a member has a leader"),
+            RepeatCommand.unchanged("once a member has a leader"),
         ),
     )
 
@@ -472,7 +471,7 @@ def _parse_status(text: str, chosen: ChosenMember) -> etcd.SnapshotStatus:
         reference="snapshot-invalid",
         facts="no snapshot was stored, and nothing is left on the host",
         meaning="the previous snapshot is still the newest",
-        next=(f"runbook snapshot save {shlex.quote(str(chosen.target.plan.file))}",),
+        next=(RepeatCommand.unchanged(),),
     )
 
 

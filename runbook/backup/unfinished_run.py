@@ -6,10 +6,9 @@ tell: the copy is brought up to date before each command that changes a host.
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Sequence
 
-from runbook.base.errors import HostLocked, NextStep, UsageError
+from runbook.base.errors import HostLocked, NextStep, RepeatCommand, UsageError
 from runbook.base.shell import load
 from runbook.hosts.commands import read_only_script
 from runbook.model import host_lock
@@ -84,6 +83,6 @@ def locked_error(target: Target, holder: LockHolder) -> HostLocked:
         meaning="a restore or a repair is under way there, or was left unfinished: etcd may be down, or half restored",
         next=(
             NextStep(f"runbook status {holder.run}".rstrip(), "on the machine where the run began"),
-            NextStep(f"runbook snapshot save {shlex.quote(str(target.plan.file))}", "once that run has ended"),
+            RepeatCommand.unchanged("once that run has ended"),
         ),
     )

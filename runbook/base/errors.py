@@ -64,33 +64,25 @@ class RepeatCommand(NextStep):
     `--yes` and `--approve`, because the user has approved no other command.
     """
 
-    is_derived = False
-
     @classmethod
-    def unchanged(cls, note: str = "") -> RepeatCommand:
+    def unchanged(cls, note: str = "") -> NextStep:
         """Return the typed command."""
-        return cls._of(typed_command.current(), note)
+        return cls(str(typed_command.current()), note)
 
     @classmethod
-    def changing(cls, changes: Changes, note: str = "") -> RepeatCommand:
+    def changing(cls, changes: Changes, note: str = "") -> NextStep:
         """Return the typed command with other values, as in ``{"--to": "12:00", "--force": False, "RUN": run_id}``."""
-        return cls._of(typed_command.current().changing(changes), note)
+        return cls(str(typed_command.current().changing(changes)), note)
 
     @classmethod
-    def adding(cls, additions: Changes, note: str = "") -> RepeatCommand:
+    def adding(cls, additions: Changes, note: str = "") -> NextStep:
         """Return the typed command with more values for options that can be repeated, such as `--host`."""
-        return cls._of(typed_command.current().adding(additions), note)
+        return cls(str(typed_command.current().adding(additions)), note)
 
     @classmethod
-    def with_verb(cls, verb: str, changes: Changes = frozendict(), note: str = "") -> RepeatCommand:
+    def with_verb(cls, verb: str, changes: Changes = frozendict(), note: str = "") -> NextStep:
         """Return another verb's command. It keeps each typed option and argument that this verb takes too."""
-        return cls._of(typed_command.current().with_verb(verb, changes), note)
-
-    @classmethod
-    def _of(cls, derived: typed_command.TypedCommand, note: str) -> RepeatCommand:
-        step = cls(str(derived), note)
-        step.is_derived = True
-        return step
+        return cls(str(typed_command.current().with_verb(verb, changes)), note)
 
 
 def command(words: Sequence[str], options: Mapping[str, str]) -> str:

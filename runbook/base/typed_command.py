@@ -55,7 +55,8 @@ class _Part:
     """One argument, or one option with its values, as it was typed."""
 
     name: str
-    words: tuple[str, ...]
+    value: tuple[str, ...]
+    words: tuple[str, ...] = field(compare=False)
 
     @property
     def is_option(self) -> bool:
@@ -133,7 +134,7 @@ class TypedCommand:
     def _with_parts(self, parts: Sequence[_Part]) -> TypedCommand:
         arguments = [part for part in parts if not part.is_option]
         if any(part.words[0].startswith("-") for part in arguments):
-            parts = [*(part for part in parts if part.is_option), _Part("--", ("--",)), *arguments]
+            parts = [*(part for part in parts if part.is_option), _Part("--", (), ("--",)), *arguments]
         return replace(self, words=(*self.verb.split(), *(word for part in parts for word in part.words)))
 
 
@@ -154,12 +155,13 @@ def _split(words: Iterable[str], syntax: Syntax) -> Iterator[_Part]:
             has_options = False
         elif has_options and word in syntax.options:
             option = syntax.options[word]
-            yield _Part(option.name, (word, *islice(rest, option.value_count)))
+            values = tuple(islice(rest, option.value_count))
+            yield _Part(option.name, values or (word,), (word, *values))
         elif has_options and word.startswith("-") and word != "-":  # --to=12:00 or -nshop
             spelling = word.partition("=")[0] if word.startswith("--") else word[:2]
-            yield _Part(syntax.name_of(spelling), (word,))
+            yield _Part(syntax.name_of(spelling), (word.removeprefix(spelling).removeprefix("="),), (word,))
         else:
-            yield _Part(names.pop(0) if len(names) > 1 else names[0], (word,))
+            yield _Part(names.pop(0) if len(names) > 1 else names[0], (word,), (word,))
 
 
 def _spell(changes: Changes, syntax: Syntax) -> Iterator[_Part]:
@@ -169,13 +171,13 @@ def _spell(changes: Changes, syntax: Syntax) -> Iterator[_Part]:
         if not value:
             continue
         if value is True:
-            yield _Part(name, lead)
+            yield _Part(name, lead, lead)
         elif isinstance(value, str | os.PathLike):
-            yield _Part(name, (*lead, os.fspath(value)))
+            yield _Part(name, (os.fspath(value),), (*lead, os.fspath(value)))
         elif spelling in syntax.options and syntax.options[spelling].value_count > 1:
-            yield _Part(name, (*lead, *value))
+            yield _Part(name, tuple(value), (*lead, *value))
         else:
-            yield from (_Part(name, (*lead, item)) for item in value)
+            yield from (_Part(name, (item,), (*lead, item)) for item in value)
 
 
 _typed = TypedCommand()

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 import signal
 from typing import Any
 
 import click
 
-from runbook.base.errors import Interrupted, NextStep, RunbookError
+from runbook.base.errors import Interrupted, NextStep, RepeatCommand, RunbookError
 from runbook.base.process import INTERRUPT_SIGNALS, interrupt_on_signals
 from runbook.base.references import references
 from runbook.cli.lazy_group import LazyGroup
@@ -33,7 +32,7 @@ class AdvisingGroup(LazyGroup):
             with interrupt_on_signals((*INTERRUPT_SIGNALS, signal.SIGHUP)):
                 return super().invoke(ctx)
         except KeyboardInterrupt:
-            retry_step = NextStep(shlex.join(["runbook", *ctx.meta["words"]]), "starts again")
+            retry_step = RepeatCommand.unchanged("starts again")
             meaning = "the command has no result, and its temporary files are removed"
             raise Interrupted(
                 "interrupted", reference="interrupted", facts=UNCHANGED, meaning=meaning, next=(retry_step,)

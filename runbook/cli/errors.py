@@ -13,7 +13,7 @@ from typing import Any, NoReturn
 import click
 
 from runbook.base import formats, process
-from runbook.base.errors import Interrupted, NextStep, RunbookError, UsageError
+from runbook.base.errors import Interrupted, NextStep, RepeatCommand, RunbookError, UsageError
 from runbook.base.layout import Screen
 from runbook.base.redaction import redact
 from runbook.base.suggestions import may_contradict
@@ -47,7 +47,7 @@ def unwritable_output_error(error: process.OutputLost) -> UsageError:
     )
 
 
-def interrupted_error(command: str | None, argv: Sequence[str]) -> Interrupted:
+def interrupted_error(command: str | None) -> Interrupted:
     """Return the error for Ctrl-C outside a run: no step was started. Labs and snapshots have separate texts."""
     if command == "lab":
         return Interrupted(
@@ -62,7 +62,7 @@ def interrupted_error(command: str | None, argv: Sequence[str]) -> Interrupted:
             reference="interrupted",
             facts="no partial file was left, and no host was changed",
             meaning="stored snapshots are unchanged, except for the changes reported above",
-            next=(NextStep(shlex.join(["runbook", *argv]), "starts again"),),
+            next=(RepeatCommand.unchanged("starts again"),),
         )
     return Interrupted(
         "interrupted",

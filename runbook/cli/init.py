@@ -14,7 +14,7 @@ import yaml
 from runbook.backup.arguments import load_backup_plan
 from runbook.backup.signing import list_signers
 from runbook.base import invocation
-from runbook.base.errors import NextStep, UsageError, command, format_closing
+from runbook.base.errors import NextStep, RepeatCommand, UsageError, format_closing
 from runbook.base.text import as_json, plural, visible
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import missing_host_error, with_host_options
@@ -24,7 +24,7 @@ from runbook.discovery import protection, shared_plan
 from runbook.discovery.fresh_hosts import can_read
 from runbook.discovery.init import GeneratedPlan, InitRequest, make_plan, parse_login, resolve_tools_directory
 from runbook.discovery.origin import Origin
-from runbook.discovery.output_file import RetypeWithFile, require_writable, write
+from runbook.discovery.output_file import require_writable, write
 from runbook.discovery.plan_hosts import list_plan_hosts, login_for_other_hosts
 from runbook.drill import plan as drill_plan
 from runbook.model.backup_plan import Backup
@@ -218,7 +218,7 @@ def _require_no_snapshot_for_backup(request: InitRequest) -> None:
             "--snapshot is for restore plans only: a backup plan takes snapshots",
             reference="options-exclude-each-other",
             facts="no plan was written",
-            next=(replace(request, snapshot="").command_line(),),
+            next=(RepeatCommand.changing({"--snapshot": None}),),
         )
 
 
@@ -262,14 +262,10 @@ def _choose_hosts(
 
 def _init_from_hosts(request: InitRequest, force: bool, output: str) -> None:
     """Write a restore or backup plan."""
-
-    def retry_command(file: Path) -> str:
-        return replace(request, out=file).command_line().removesuffix(" --force")
-
-    require_writable(request.out, force, retry_command)
+    require_writable(request.out, force)
     generated = _generate(request)
     if request.out:
-        _write_or_print(generated, request.out, force, retry_command, output)
+        _write_or_print(generated, request.out, force, output)
     for warning in generated.warnings:
         click.echo(visible(f"warning: {invocation.adapt_commands_in_prose(warning)}"), err=True)
     _show_result(generated, request.out, output)
@@ -310,14 +306,9 @@ def _init_drill_plan(
     source = _load_backup(Path(snapshot)) if shared_plan.names_a_plan(snapshot) else snapshot
     text = drill_plan.render_plan(source, out, tools and tools.absolute(), name)
 
-    def retry_command(file: Path) -> str:
-        return command(
-            ["runbook", "init", "--kind", "drill"], {"--name": name, "--snapshot": snapshot, "-o": str(file)}
-        )
-
     if out:
-        require_writable(out, force, retry_command)
-        write(out, text, force, retry_command)
+        require_writable(out, force)
+        write(out, text, force)
     if output == "json":
         document = {"plan": yaml.safe_load(text), "text": text, "file": out and str(out), "warnings": []}
         click.echo(as_json({**document, "exit_code": 0}, 2))
@@ -328,12 +319,10 @@ def _init_drill_plan(
         click.echo(text, nl=False)
 
 
-def _write_or_print(
-    generated: GeneratedPlan, out: Path, force: bool, retry_command: RetypeWithFile, output: str
-) -> None:
+def _write_or_print(generated: GeneratedPlan, out: Path, force: bool, output: str) -> None:
     """Write the plan. If that fails, print it: the hosts may not answer a second time."""
     try:
-        write(out, generated.text, force, retry_command)
+        write(out, generated.text, force)
     except UsageError:
         click.echo(generated.text, nl=False, err=output == "json")
         raise

@@ -17,7 +17,7 @@ import click
 
 from runbook import __version__
 from runbook.base import invocation, manual_pages, process, state_directory, terminal, typed_command
-from runbook.base.errors import Interrupted, NextStep, RepeatCommand, RunbookError
+from runbook.base.errors import Interrupted, RunbookError
 from runbook.cli.errors import (
     exit_with_error,
     exit_with_usage,
@@ -115,14 +115,9 @@ class _RootGroup(LazyGroup):
         try:
             return super().invoke(ctx)
         except RunbookError as error:
-            command_line = str(typed_command.current())
-            error.next = tuple(
-                NextStep(command_line, step.note) if isinstance(step, RepeatCommand) and not step.is_derived else step
-                for step in error.next
-            )
             exit_with_error(error, argv)
         except KeyboardInterrupt:
-            exit_with_error(interrupted_error(ctx.invoked_subcommand, argv), argv)
+            exit_with_error(interrupted_error(ctx.invoked_subcommand), argv)
         except click.UsageError as error:
             exit_with_usage(error, argv)
         except click.ClickException, click.exceptions.Exit, click.Abort:

@@ -143,7 +143,7 @@ def revert(
     request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="revert", arguments=arguments)
     if plan:
         request = with_team_plan(request, plan, login_options)
-    output_file.require_writable(out, force, bind(format_retry_command, request))
+    output_file.require_writable(out, force)
     process.outlive_terminal()
     opening_backups = request.origin.opening_backups() if request.origin else contextlib.nullcontext()
     with process.interrupt_on_signals(), opening_backups:
@@ -208,7 +208,7 @@ class _Reversion:
     def run(self, yes: bool, output: str, entries: Sequence[Revert]) -> None:
         """Run the plan."""
         file = choose_plan_path(Revert.verb)
-        output_file.write(file, self.draft.render(entries), False, bind(format_retry_command, self.request))
+        output_file.write(file, self.draft.render(entries), False)
         try:
             run_plan(file, yes, None, (), output, has_timeout_option=True)
         except NoSuchState, NotFound:
@@ -219,7 +219,7 @@ class _Reversion:
         """Write the plan to a file, once its source has proved to have the objects."""
         plan = self.read_plan(entries)
         capture_deleted_objects(plan, sys.stderr, save_copies=False)
-        output_file.write(file, self.draft.render(entries), force, bind(format_retry_command, self.request))
+        output_file.write(file, self.draft.render(entries), force)
         note = "asks before it changes anything"
         if revert_sources.needs_own_history(plan):
             note = "do this at once, because etcd's next compaction removes the earlier state"

@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 import click
 
-from runbook.base.errors import NextStep, UsageError
+from runbook.base.errors import NextStep, RepeatCommand, UsageError
 from runbook.base.ip_versions import with_port
 from runbook.base.process import interrupt_on_signals
 from runbook.cli.options import OUTPUT, RUN
@@ -60,7 +60,7 @@ def serve(
     """
     selected_run = run_selection.select_run(run, "serve")
     if listen is not None and not (tls or insecure):
-        raise _needs_tls_error(selected_run.id, listen)
+        raise _needs_tls_error()
     address = _parse_listen_address(listen) if listen is not None else (LOOPBACK, 0)
     listen_ip, _ = address
     on_all_addresses = ip_address(listen_ip).is_unspecified
@@ -112,15 +112,14 @@ def _unusable_address_error(detail: str) -> UsageError:
     )
 
 
-def _needs_tls_error(run_id: str, listen: str) -> UsageError:
-    retry_command = f"runbook serve {run_id} --listen {shlex.quote(listen)}"
+def _needs_tls_error() -> UsageError:
     return UsageError(
         "--listen needs TLS",
         reference="listen-needs-tls",
         facts=UNCHANGED,
         meaning="without TLS, everybody in the network can read the page and the token in its URL",
         next=(
-            NextStep(f"{retry_command} --tls CERTIFICATE KEY", "with two PEM files"),
-            NextStep(f"{retry_command} --insecure", "only in a network that you trust"),
+            RepeatCommand.changing({"--tls": ("CERTIFICATE", "KEY")}, "with two PEM files"),
+            RepeatCommand.changing({"--insecure": True}, "only in a network that you trust"),
         ),
     )

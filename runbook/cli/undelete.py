@@ -101,7 +101,7 @@ def undelete(
     request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="undelete", arguments=arguments)
     if plan:
         request = with_team_plan(request, plan, login_options)
-    output_file.require_writable(out, force, bind(format_retry_command, request))
+    output_file.require_writable(out, force)
     process.outlive_terminal()
     opening_backups = request.origin.opening_backups() if request.origin else contextlib.nullcontext()
     with process.interrupt_on_signals(), opening_backups:
@@ -110,7 +110,7 @@ def undelete(
         if not out:
             _Undeletion(request, draft, yes, output).carry_out(entries)
             return
-        output_file.write(out, draft.render(entries), force, bind(format_retry_command, request))
+        output_file.write(out, draft.render(entries), force)
     note = (
         "asks before it changes anything"
         if snapshot
@@ -142,7 +142,7 @@ class _Undeletion:
 
     def _run(self, entries: Sequence[Undelete]) -> None:
         file = choose_plan_path(Undelete.verb)
-        output_file.write(file, self.draft.render(entries), False, bind(format_retry_command, self.request))
+        output_file.write(file, self.draft.render(entries), False)
         try:
             run_plan(file, self.yes, None, (), self.output, has_timeout_option=True)
         except NotFound:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from runbook.base.errors import NextStep, Refused
+from runbook.base.errors import NextStep, Refused, RepeatCommand
 from runbook.base.text import listed
 from runbook.discovery.draft import Draft, StoredNodes, etcd_file, find_known_members, kube_nodes
 from runbook.discovery.output_file import NO_PLAN
@@ -13,9 +13,6 @@ from runbook.model.network_address import host_of, normalize_host
 from runbook.model.plan import ApiServer, Node
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate
-
-RetypeWithHosts = Callable[[Sequence[str]], str]
-"""Returns the same command with these further hosts."""
 
 
 def find_api_hosts(hosts: Sequence[HostFacts]) -> list[HostFacts]:
@@ -99,9 +96,7 @@ def _address(name: str, places: set[str]) -> str:
     return min(places - {name}, default=name)
 
 
-def require_etcd_and_api_hosts(
-    hosts: Sequence[HostFacts], stored: StoredNodes, retype: RetypeWithHosts, *, restores: bool
-) -> None:
+def require_etcd_and_api_hosts(hosts: Sequence[HostFacts], stored: StoredNodes, *, restores: bool) -> None:
     """Raise Refused unless the hosts are those of etcd and, for a restore, of at least one API server too."""
     apis = find_api_hosts(hosts)
     members = [host for host in hosts if host.setup.member]
@@ -122,8 +117,8 @@ def require_etcd_and_api_hosts(
         etcd_addresses = dict.fromkeys(host_of(url) for host in apis for url in host.remote_etcd_servers)
         addresses = [address for address in etcd_addresses if address not in typed]
         meaning = "a plan needs the hosts of etcd too, and none of them has answered"
-        step = NextStep(
-            retype(addresses), "with the hosts of etcd" if addresses else "once one of etcd's hosts answers"
+        step = _advise_more_hosts(
+            hosts, addresses, "with the hosts of etcd" if addresses else "once one of etcd's hosts answers"
         )
     elif restores and not (apis or with_api_server or _find_hosts_without_manifest(hosts, stored)):
         addresses = [
@@ -133,10 +128,14 @@ def require_etcd_and_api_hosts(
         ]
         message = f"etcd is external: there is no API server on {listed(host.name for host in members)}"
         meaning = "a plan needs the hosts of the API servers that use this etcd, and none of them has answered"
-        step = NextStep(retype(addresses or ["HOST"]), "with the hosts of all API servers")
+        step = _advise_more_hosts(hosts, addresses or ["HOST"], "with the hosts of all API servers")
     else:
         return
     raise Refused(message, reference="etcd-external", facts=NO_PLAN, meaning=meaning, next=(step,))
+
+
+def _advise_more_hosts(hosts: Sequence[HostFacts], addresses: Sequence[str], note: str) -> NextStep:
+    return RepeatCommand.adding({"--host": [f"{hosts[0].place.ssh.user}@{address}" for address in addresses]}, note)
 
 
 def add_api_hosts(

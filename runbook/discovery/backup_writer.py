@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import Any
 
-from runbook.base.errors import NextStep, Refused
+from runbook.base.errors import Refused, RepeatCommand
 from runbook.base.text import listed
 from runbook.discovery import plan_writer
 from runbook.discovery.draft import Draft
@@ -79,7 +79,7 @@ def _find_external_keys(hosts: Sequence[HostFacts]) -> list[str]:
     return sorted({file.key for file in authorities if file.role not in roles_with_key})
 
 
-def require_no_exposure(draft: Draft, typed_command: str) -> None:
+def require_no_exposure(draft: Draft) -> None:
     """Raise Refused if each backup would leave Secrets in sudo's recordings."""
     if exposed := sudo_records.find_exposed(draft.to_plan().nodes):
         raise Refused(
@@ -87,7 +87,7 @@ def require_no_exposure(draft: Draft, typed_command: str) -> None:
             reference="sudo-records-secrets",
             facts=NO_PLAN,
             meaning="each backup would leave the cluster's Secrets and the keys of its CAs in those recordings",
-            next=(NextStep(typed_command, "once the problem is fixed"),),
+            next=(RepeatCommand.unchanged("once the problem is fixed"),),
         )
 
 

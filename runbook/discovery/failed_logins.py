@@ -61,8 +61,8 @@ def advise_on_login(host: HostFacts) -> Advice | None:
     return Advice(reference, host.why_silent, MEANINGS[trouble.cause].advice)
 
 
-def no_host_read_error(hosts: Sequence[HostFacts], typed_command: str) -> Refused:
-    """Return the error. ``typed_command`` is the command that was typed."""
+def no_host_read_error(hosts: Sequence[HostFacts]) -> Refused:
+    """Return the error for hosts of which none could be read."""
     headline, cause = describe_unread_hosts(host.setup.trouble for host in hosts)
     failures = ((host.name, _describe_failure(host)) for host in hosts)
     message = "\n  ".join([f"{headline}:", *(f"{listed(words)}: {why}" for words, why in group_by_line(failures))])
@@ -78,7 +78,7 @@ def no_host_read_error(hosts: Sequence[HostFacts], typed_command: str) -> Refuse
     if this_machine.is_control_plane() and not any(host.place.ssh.is_local for host in hosts):
         meaning += "; for this machine itself, use --local instead of --host"
     steps = _list_next_steps(
-        [host for host in hosts if host.setup.trouble and host.setup.trouble.cause is cause], cause, typed_command
+        [host for host in hosts if host.setup.trouble and host.setup.trouble.cause is cause], cause
     )
     return Refused(message, reference=cause.reference, facts=NO_PLAN, meaning=meaning, next=tuple(dict.fromkeys(steps)))
 
@@ -88,18 +88,18 @@ def _describe_failure(host: HostFacts) -> str:
     return printable(trouble.text) if trouble and trouble.compare else host.why_silent
 
 
-def _list_next_steps(hosts: Sequence[HostFacts], cause: HostFailureCause, typed_command: str) -> Iterator[NextStep]:
+def _list_next_steps(hosts: Sequence[HostFacts], cause: HostFailureCause) -> Iterator[NextStep]:
     if any(map(lacks_users_keys, hosts)):
-        yield step_without_sudo(typed_command)
+        yield step_without_sudo(RepeatCommand.unchanged())
     untrusted = [host.setup.trouble for host in hosts if host.setup.trouble and host.setup.trouble.compare]
     if cause is HostFailureCause.KEY_UNKNOWN:
-        yield RepeatCommand(typed_command, "on a terminal, this shows each fingerprint, and asks whether to trust it")
+        yield RepeatCommand.unchanged("on a terminal, this shows each fingerprint, and asks whether to trust it")
     if untrusted:
         yield NextStep(FINGERPRINTS_COMMAND, "on the host's console: shows its real fingerprints")
     for trouble in untrusted:
         yield NextStep(trouble.compare, "shows the fingerprints that the host offers")
         yield NextStep(trouble.fix, "only if they match")
     if cause is HostFailureCause.SUDO_REFUSED:
-        yield RepeatCommand(typed_command, "as root, or on a terminal, where it asks for sudo's password")
+        yield RepeatCommand.unchanged("as root, or on a terminal, where it asks for sudo's password")
     elif not untrusted and cause is not HostFailureCause.KEY_REVOKED:
         yield NextStep(ssh_command(hosts[0].place, "true"), "tries the same login")

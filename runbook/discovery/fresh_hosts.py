@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from runbook.base import age_keys
-from runbook.base.errors import NextStep, Refused, UsageError, command
+from runbook.base.errors import NextStep, Refused, RepeatCommand, UsageError, command
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.cluster.kubernetes import KubeNode
@@ -65,7 +65,7 @@ def can_read(source: str) -> bool:
     return bool(source) and not source.startswith(("host://", "member://"))
 
 
-def read_backup(url: str, typed_command: str, cluster: str = "") -> LostCluster:
+def read_backup(url: str, cluster: str = "") -> LostCluster:
     """Download the snapshot and its bundle. Raises UsageError and Refused."""
     source = build_plan_snapshot({"from": url}, Path.cwd()) if url else None
     if source and source.recovery:
@@ -108,7 +108,7 @@ def read_backup(url: str, typed_command: str, cluster: str = "") -> LostCluster:
             except Refused as error:
                 return replace(backup, nodes_error=error.message)
     except (NotBolt, *UNAVAILABLE) as error:
-        steps = [NextStep(typed_command, "after fixing the problem")]
+        steps = [RepeatCommand.unchanged("after fixing the problem")]
         if isinstance(error, Locked):
             note = "FILE has the private key of one of the backup's recipients"
             steps.insert(0, NextStep(f"export {age_keys.IDENTITY_VARIABLE}=FILE", note))
@@ -142,11 +142,11 @@ def _parse_movable(bundle: Bundle) -> ControlPlane:
     return plane
 
 
-def with_manifests(backup: LostCluster, hosts: Sequence[HostFacts], typed_command: str) -> LostCluster:
+def with_manifests(backup: LostCluster, hosts: Sequence[HostFacts]) -> LostCluster:
     """Let a new machine's kubeadm write the manifests that the backup lacks. Raises Refused."""
     if not backup.bundle.lost_host:
         return backup
-    _require_fresh_hosts(backup.bundle.lost_host.address, hosts, typed_command)
+    _require_fresh_hosts(backup.bundle.lost_host.address, hosts)
     plan = Plan("init", tuple(host.node for host in hosts))
     targets = [Target(plan, RunInputs(run="init"), node) for node in plan.nodes]
     try:
@@ -154,7 +154,7 @@ def with_manifests(backup: LostCluster, hosts: Sequence[HostFacts], typed_comman
             bundle = new_manifests.add_to(backup.bundle, connections, [node.name for node in plan.nodes])
         _parse_movable(bundle)
     except (new_manifests.NotWritten, ParseError) as error:
-        raise _unavailable_error(str(error), [NextStep(typed_command, "after fixing the problem")]) from error
+        raise _unavailable_error(str(error), [RepeatCommand.unchanged("after fixing the problem")]) from error
     return replace(backup, bundle=bundle)
 
 
@@ -164,10 +164,10 @@ def _keys_for(name: str) -> Sequence[Any]:
     return keys
 
 
-def make_draft(backup: LostCluster, hosts: Sequence[HostFacts], source: SnapshotCandidate, typed_command: str) -> Draft:
+def make_draft(backup: LostCluster, hosts: Sequence[HostFacts], source: SnapshotCandidate) -> Draft:
     """Return the content of the plan. Raises Refused unless all hosts are new machines that answer."""
     plane = backup.control_plane
-    _require_fresh_hosts(plane.address, hosts, typed_command)
+    _require_fresh_hosts(plane.address, hosts)
     draft = Draft(source=source, name=backup.name)
     for host in hosts:
         address, *others = _usable_addresses(host, plane.address)
@@ -240,7 +240,7 @@ def _find_stale_files(plane: ControlPlane, lost_addresses: set[str]) -> list[str
     return [*copied, *(path for path in mirrored if plane.has_address_in(path, other_hosts))]
 
 
-def _require_fresh_hosts(old_address: str, hosts: Sequence[HostFacts], typed_command: str) -> None:
+def _require_fresh_hosts(old_address: str, hosts: Sequence[HostFacts]) -> None:
     names = Counter(host.hostname.lower() for host in hosts)
     for host in hosts:
         why = host.why_silent
@@ -256,7 +256,7 @@ def _require_fresh_hosts(old_address: str, hosts: Sequence[HostFacts], typed_com
                 reference="host-not-fresh",
                 facts=NO_PLAN,
                 meaning="every host must answer, and must not be set up as part of a cluster",
-                next=(NextStep(typed_command, "after fixing the problem"),),
+                next=(RepeatCommand.unchanged("after fixing the problem"),),
             )
 
 

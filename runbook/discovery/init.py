@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import shlex
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
@@ -15,8 +15,9 @@ from typing import Any
 import yaml
 
 from runbook import __version__
+from runbook.base import typed_command
 from runbook.base.background import run_in_thread
-from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, command
+from runbook.base.errors import NextStep, Refused, RepeatCommand, RunbookError, UsageError, command
 from runbook.base.ip_versions import with_port
 from runbook.base.text import visible
 from runbook.cluster.tools import tools_in_directory
@@ -27,6 +28,7 @@ from runbook.discovery.origin import Origin
 from runbook.discovery.output_file import NO_PLAN, NOTHING_DONE
 from runbook.discovery.plan_writer import render
 from runbook.discovery.protection import Protection
+from runbook.discovery.repeating import name_hosts, name_inventory_login, name_login, repeat_with_hosts
 from runbook.discovery.snapshot_argument import (
     RequestedSnapshot,
     complete_snapshot,
@@ -70,6 +72,8 @@ lazy from runbook.discovery import fresh_hosts
 
 LOOKUP_TIMEOUT = 2.0
 """Seconds to resolve the addresses of silent hosts."""
+
+_BACKUP_PLAN_OPTIONS = ("--kind", "--store", "--endpoint", "--region", "--key", "--recipient", "--metrics")
 
 
 @dataclass(frozen=True)
@@ -244,10 +248,6 @@ class InitRequest:
         other_hosts = host_options(word for word in self.hosts if not find_plan_node(word))
         return command(("runbook", self.verb, *self.arguments, *plan_words, *other_hosts), options)
 
-    def command_line_for(self, hosts: Sequence[str]) -> str:
-        """Return the same command for other hosts."""
-        return replace(self, hosts=tuple(hosts)).command_line()
-
 
 def make_plan(request: InitRequest) -> GeneratedPlan:
     """Ask the hosts, judge the answers, write the plan, and parse it again. Raises UsageError, Refused, HostLocked."""
@@ -265,17 +265,17 @@ def _make_plan_for_fresh_hosts(request: InitRequest) -> GeneratedPlan:
 
     The store is read first, because no store can be reached from a lab's network.
     """
-    argument = parse_snapshot_argument(request.snapshot, lambda other: replace(request, snapshot=other).command_line())
+    argument = parse_snapshot_argument(request.snapshot)
     url = argument.url
     if argument.path and not argument.node:  # its bundle is beside it
         file = Path(argument.path).resolve()
         url = store_file_url(file.parent.as_uri(), file.name)
         request = replace(request, snapshot=url)
     name = request.name or (request.origin.plan.name if request.origin else "")
-    backup = fresh_hosts.read_backup(url, request.command_line(), name)
+    backup = fresh_hosts.read_backup(url, name)
     hosts, snapshot = ask_hosts(request)
-    backup = fresh_hosts.with_manifests(backup, hosts, request.command_line())
-    draft = fresh_hosts.make_draft(backup, hosts, snapshot, request.command_line())
+    backup = fresh_hosts.with_manifests(backup, hosts)
+    draft = fresh_hosts.make_draft(backup, hosts, snapshot)
     draft.workers = worker_logins.with_configured_logins(draft.workers, hosts, request.hosts)
     draft.upload = request.tools
     draft.name = name or draft.name
@@ -287,15 +287,11 @@ def _make_plan_for_fresh_hosts(request: InitRequest) -> GeneratedPlan:
 
 def ask_hosts(request: InitRequest) -> tuple[tuple[HostFacts, ...], SnapshotCandidate]:
     """Return the answers of the hosts, and what is known about the snapshot. Raises UsageError and Refused."""
-
-    def retype(url: str) -> str:
-        return replace(request, snapshot=url).command_line()
-
-    nodes_by_argument = _parse_hosts(request.hosts, request.ssh, request.command_line_for)
+    nodes_by_argument = _parse_hosts(request.hosts, request.ssh)
     rejected_snapshot = None
     try:
         word = "" if request.backup else request.snapshot
-        argument = parse_snapshot_argument(word, retype, for_triage=request.is_for_triage)
+        argument = parse_snapshot_argument(word, for_triage=request.is_for_triage)
     except UsageError as error:
         if not request.is_for_triage:
             raise
@@ -307,9 +303,7 @@ def ask_hosts(request: InitRequest) -> tuple[tuple[HostFacts, ...], SnapshotCand
     # Hash a large snapshot while the hosts are asked. A daemon thread, so that Ctrl-C does not wait for a slow disk.
     reading = run_in_thread(lambda: read_snapshot(argument))
     hosts = _survey_hosts(request, plan, nodes, argument)
-    require_distinct_machines(
-        hosts, {node.name: word for word, node in nodes_by_argument.items()}, request.command_line_for
-    )
+    require_distinct_machines(hosts, {node.name: word for word, node in nodes_by_argument.items()})
     answering = (
         replace(host.node, name=host.setup.name or host.place.name, paths=host.setup.paths)
         for host in hosts
@@ -319,7 +313,7 @@ def ask_hosts(request: InitRequest) -> tuple[tuple[HostFacts, ...], SnapshotCand
     if rejected_snapshot:
         return hosts, rejected_snapshot
     try:
-        snapshot = argument.resolve_on_host(reading.result(), hosts, retype)
+        snapshot = argument.resolve_on_host(reading.result(), hosts)
         return hosts, complete_snapshot(snapshot, hosts, for_triage=request.is_for_triage)
     except (Refused, UsageError) as error:
         if request.is_for_triage:  # the hosts may need no snapshot at all
@@ -327,7 +321,9 @@ def ask_hosts(request: InitRequest) -> tuple[tuple[HostFacts, ...], SnapshotCand
         if not error.next:
             error.facts = NO_PLAN
             error.meaning = "this backup cannot be restored"
-            error.next = (NextStep(retype("DIRECTORY"), "takes the newest good backup in a directory"),)
+            error.next = (
+                RepeatCommand.changing({"--snapshot": "DIRECTORY"}, "takes the newest good backup in a directory"),
+            )
         raise
 
 
@@ -365,9 +361,8 @@ def _choose_collectors(request: InitRequest, argument: RequestedSnapshot) -> Ite
 
 def draft_hosts(request: InitRequest, hosts: Sequence[HostFacts], snapshot: SnapshotCandidate) -> Draft:
     """Return a draft that is good for looking at the hosts, and for repairs. Raises Refused and HostLocked."""
-    retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
     with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request, hosts)), _keeping_origin(request):
-        draft = make_draft(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools, retype=retype)
+        draft = make_draft(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools)
     _name_and_keep_origin(draft, request)
     if not planfile.has_valid_hosts(plan_writer.render_hosts(draft, ())):
         _render_restore_plan(draft, hosts, request)  # it says what is wrong
@@ -379,10 +374,9 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
     url_to_read = "" if request.backup else snapshot.url
     stored = request.node_reader.read(hosts, url_to_read) if request.is_restore_by_init else StoredNodes()
     logins = worker_logins.find_known_keys(hosts, stored)
-    retype = partial(_command_with_more_hosts, request, hosts[0].place.ssh.user)
     resolved = _resolve_silent_hosts(hosts)
     with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request, hosts)):
-        draft = make_draft(hosts, snapshot, resolved, logins, stored, request.tools, retype, restores=request.restores)
+        draft = make_draft(hosts, snapshot, resolved, logins, stored, request.tools, restores=request.restores)
     draft.workers = worker_logins.with_configured_logins(draft.workers, hosts, request.hosts)
     for problem in surveying.find_lasting_problems(hosts):
         draft.warn("top", f"{problem.evidence}; a restore does not fix that: {problem.remedy}")
@@ -428,14 +422,28 @@ def _step_to_fresh_hosts(request: InitRequest, hosts: Sequence[HostFacts]) -> Ne
     is_usable = fresh_hosts.can_read(source)
     snapshot = source if is_usable else "SNAPSHOT"
     answering = tuple(word for word, host in zip(request.hosts, hosts, strict=False) if not host.why_silent)
-    fresh = InitRequest(answering, request.ssh, snapshot, tools=request.tools, fresh_hosts=True, name=request.name)
     out = request.out if request.is_restore_by_init and request.out else "new-machines.yaml"
     notes = [] if is_usable else ["SNAPSHOT is a file on this machine or in a store, with the keys beside it"]
     if request.origin:
         notes.append(_describe_origin_on_fresh_hosts(request, request.origin))
         if _takes_origins_backups(request, request.origin):
-            fresh = replace(fresh, origin=request.origin)
-    return NextStep(f"{fresh.command_line()} -o {shlex.quote(str(out))}", "; ".join(notes))
+            snapshot = str(request.origin.plan.file)
+    fresh = replace(request, hosts=answering, snapshot=snapshot, start_kubelet=False)
+    return init_command(fresh, Path(out), "; ".join(notes), fresh_hosts=True)
+
+
+def init_command(request: InitRequest, out: Path, note: str = "", *, fresh_hosts: bool = False) -> NextStep:
+    """Return the `init` that writes this request's restore plan, whichever verb was typed. It overwrites no file."""
+    changes = {
+        **dict.fromkeys((*_BACKUP_PLAN_OPTIONS, "--force")),
+        **name_hosts(request.hosts),
+        **name_login(request.ssh),
+        "--snapshot": request.snapshot,
+        "--start-kubelet": request.start_kubelet,
+        "--tools": request.tools,
+        "-o": out,
+    }
+    return RepeatCommand.with_verb("init --fresh-hosts" if fresh_hosts else "init", changes, note)
 
 
 def _takes_origins_backups(request: InitRequest, origin: Origin) -> bool:
@@ -478,18 +486,13 @@ def _warn_of_snapshot(draft: Draft, snapshot: SnapshotCandidate, hosts: Sequence
             draft.warn("no snapshot", warning)
 
 
-def _command_with_missing_hosts(draft: Draft, request: InitRequest) -> str:
+def _command_with_missing_hosts(draft: Draft, request: InitRequest) -> NextStep:
     """Return the same command with the missing members as hosts."""
-    return _command_with_more_hosts(
-        replace(request, ssh=draft.ssh, tools=draft.upload), draft.ssh.user, draft.missing_addresses
-    )
+    missing_hosts = [f"{draft.ssh.user}@{address}" for address in draft.missing_addresses]
+    return repeat_with_hosts([*request.hosts, *missing_hosts], changes=name_inventory_login(draft.ssh))
 
 
-def _command_with_more_hosts(request: InitRequest, user: str, more: Sequence[str]) -> str:
-    return request.command_line_for([*request.hosts, *(f"{user}@{place}" for place in more)])
-
-
-def _invalid_plan_error(error: PlanErrors, typed_command: str) -> Refused:
+def _invalid_plan_error(error: PlanErrors, with_all_hosts: NextStep) -> Refused:
     faults = "\n".join(f"  {problem.path}: {problem.message}" for problem in error.problems)
     return Refused(
         f"the settings found on the hosts do not make a valid plan:\n{visible(faults)}",
@@ -497,7 +500,7 @@ def _invalid_plan_error(error: PlanErrors, typed_command: str) -> Refused:
         facts=NO_PLAN,
         meaning="a value in a host's files is not allowed in a plan, or two values contradict each other",
         next=(
-            NextStep(typed_command, "after correcting the value on the host, or with only the hosts of this cluster"),
+            NextStep(with_all_hosts, "after correcting the value on the host, or with only the hosts of this cluster"),
         ),
     )
 
@@ -507,15 +510,15 @@ def _render_backup_plan(
 ) -> GeneratedPlan:
     """Render a backup plan and parse it like ``snapshot save``. Raises Refused if it is invalid."""
     file = request.out or Path("backup.yaml")
-    typed_command = _command_with_missing_hosts(draft, request)
+    with_all_hosts = _command_with_missing_hosts(draft, request)
     name = shlex.quote(str(file))
-    backup_writer.require_no_exposure(draft, request.command_line())
+    backup_writer.require_no_exposure(draft)
     backup_writer.warn_of_external_ca(draft, hosts)
     text = backup_writer.render(draft, hosts, __version__, datetime.now(UTC), name, protection)
     try:
         _, problems = planfile.read_backup(text.encode(), file)
     except PlanErrors as error:
-        raise _invalid_plan_error(error, typed_command) from error
+        raise _invalid_plan_error(error, with_all_hosts) from error
     warnings = (*draft.warnings, *(f"{problem.path}: {problem.message}" for problem in problems))
     steps = [
         NextStep(f"runbook snapshot save {name}", "takes, verifies and stores a snapshot"),
@@ -530,21 +533,21 @@ def _render_backup_plan(
         edit = "set spec.store.url; with --store, init writes a complete plan"
         steps.insert(0, NextStep(f"$EDITOR {name}", edit))
     return GeneratedPlan(
-        text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, typed_command, steps), warnings
+        text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, with_all_hosts, steps), warnings
     )
 
 
 def _render_restore_plan(draft: Draft, hosts: Sequence[HostFacts], request: InitRequest) -> GeneratedPlan:
     """Render the plan and parse it like ``run``. Raises Refused if it is invalid: a host reported impossible values."""
     name = shlex.quote(str(request.out or "plan.yaml"))
-    typed_command = _command_with_missing_hosts(draft, request)
+    with_all_hosts = _command_with_missing_hosts(draft, request)
     if not draft.is_shared:
         draft.store = bucket.with_shell_settings(find_location(draft.source.url.partition("?")[0]))
     text = render(draft, hosts, __version__, datetime.now(UTC), name)
     try:
         plan, problems = planfile.read(text.encode(), request.out or Path("plan.yaml"))
     except PlanErrors as error:
-        raise _invalid_plan_error(error, typed_command) from error
+        raise _invalid_plan_error(error, with_all_hosts) from error
     if plan.nodes != draft.to_plan().nodes:
         raise RunbookError(
             "the written plan does not match the hosts' answers: this is a bug in runbook; please report it",
@@ -558,7 +561,7 @@ def _render_restore_plan(draft: Draft, hosts: Sequence[HostFacts], request: Init
     checks = "runs all checks and shows every step; changes nothing"
     steps += [NextStep(preview_command(draft, hosts, name), checks), NextStep(run_command(draft, hosts, name))]
     return GeneratedPlan(
-        text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, typed_command, steps), warnings
+        text, yaml.safe_load(text), draft, _with_step_for_missing_hosts(draft, with_all_hosts, steps), warnings
     )
 
 
@@ -566,7 +569,7 @@ def _render_shared_plan(
     draft: Draft, hosts: Sequence[HostFacts], request: InitRequest, backup: Backup
 ) -> GeneratedPlan:
     """Render a restore plan for the store of a backup plan. It is written for a later day, so no run is advised."""
-    typed_command = _command_with_missing_hosts(draft, request)
+    with_all_hosts = _command_with_missing_hosts(draft, request)
     if not request.name:
         settings.name_after_backup(draft, backup)
     login_warnings = shared_plan.share(draft, backup)
@@ -578,38 +581,38 @@ def _render_shared_plan(
     ]
     return replace(
         generated,
-        next_steps=_with_step_for_missing_hosts(draft, typed_command, steps),
+        next_steps=_with_step_for_missing_hosts(draft, with_all_hosts, steps),
         warnings=(*generated.warnings, *login_warnings),
     )
 
 
-def _with_step_for_missing_hosts(draft: Draft, typed_command: str, steps: Sequence[NextStep]) -> tuple[NextStep, ...]:
+def _with_step_for_missing_hosts(
+    draft: Draft, with_all_hosts: NextStep, steps: Sequence[NextStep]
+) -> tuple[NextStep, ...]:
     """Add the command with all hosts. It comes first if the plan lacks a member that runs."""
     adds = f"adds the missing {'hosts' if draft.api_hosts else 'members'}"
+    overwriting = {"--force": typed_command.current().takes("--force") and typed_command.current().has("-o")}
     if draft.lacks_running_member:
-        return (NextStep(typed_command, adds), *steps)
+        return (with_all_hosts.replacing(overwriting, adds), *steps)
     if draft.missing_addresses:
-        return (*steps, NextStep(typed_command, f"{adds}, unless they are gone for good"))
+        return (*steps, with_all_hosts.replacing(overwriting, f"{adds}, unless they are gone for good"))
     return tuple(steps)
 
 
-def _parse_hosts(words: Sequence[str], ssh: Ssh, retype: Callable[[Sequence[str]], str]) -> dict[str, Node]:
-    """Parse the hosts on the command line, by argument. Raises UsageError, also for duplicates.
-
-    ``retype`` returns the same command with other hosts.
-    """
+def _parse_hosts(words: Sequence[str], ssh: Ssh) -> dict[str, Node]:
+    """Parse the hosts on the command line, by argument. Raises UsageError, also for duplicates."""
     nodes: dict[str, Node] = {}
     first_words: dict[tuple[str, int], str] = {}
-    parsed = [(word, _parse_host(word, words, ssh, retype)) for word in words]
+    parsed = [(word, _parse_host(word, words, ssh)) for word in words]
     for word, node in parsed:
         if fault := check_login(node.ssh.user):
             message = f"--host {word!r}: its user {node.ssh.user!r} {fault}; write the user as in NAME@DOMAIN@HOST"
-            raise _invalid_host_error(message, word, words, retype)
+            raise _invalid_host_error(message, word, words)
         if fault := check_host(node.host):
-            raise _invalid_host_error(f"--host {word!r} {fault}; it should be [user@]HOST[:PORT]", word, words, retype)
+            raise _invalid_host_error(f"--host {word!r} {fault}; it should be [user@]HOST[:PORT]", word, words)
         key = (normalize_host(node.host), 0 if node.ssh.is_local else node.ssh.port)
         if key in first_words:
-            raise host_twice_error(first_words[key], word, "both have the same address and port", words, retype)
+            raise host_twice_error(first_words[key], word, "both have the same address and port", words)
         first_words[key] = word
         nodes[word] = node
     names = [normalize_host(node.host) for node in nodes.values()]
@@ -619,19 +622,17 @@ def _parse_hosts(words: Sequence[str], ssh: Ssh, retype: Callable[[Sequence[str]
     return nodes
 
 
-def _parse_host(word: str, words: Sequence[str], ssh: Ssh, retype: Callable[[Sequence[str]], str]) -> Node:
+def _parse_host(word: str, words: Sequence[str], ssh: Ssh) -> Node:
     """Parse one ``--host``. Raises UsageError."""
     if "," in word:
-        raise _invalid_host_error(f"--host {word!r} names more than one host", word, words, retype)
+        raise _invalid_host_error(f"--host {word!r} names more than one host", word, words)
     try:
         return parse_targets([word], ssh)[0].node
     except UsageError as error:
-        raise _invalid_host_error(error.message, word, words, retype) from None
+        raise _invalid_host_error(error.message, word, words) from None
 
 
-def _invalid_host_error(
-    message: str, word: str, words: Sequence[str], retype: Callable[[Sequence[str]], str]
-) -> UsageError:
+def _invalid_host_error(message: str, word: str, words: Sequence[str]) -> UsageError:
     """Return the error for an invalid ``--host``, with a corrected command as far as possible."""
     parts = [part.strip() for part in word.split(",") if part.strip()] if "," in word else []
     user = parts[0].rpartition("@")[0] if parts else ""
@@ -645,7 +646,7 @@ def _invalid_host_error(
         reference="host-invalid",
         facts=NOTHING_DONE,
         meaning="each --host names one host: [user@]HOST[:PORT]",
-        next=(NextStep(retype(corrected), note),),
+        next=(repeat_with_hosts(corrected, note),),
     )
 
 

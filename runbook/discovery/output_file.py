@@ -4,27 +4,24 @@ from __future__ import annotations
 
 import os
 import shlex
-from collections.abc import Callable
 from itertools import chain
 from pathlib import Path
 
-from runbook.base.errors import NextStep, UsageError
+from runbook.base.errors import NextStep, RepeatCommand, UsageError
 from runbook.base.files import replace_file
 
-RetypeWithFile = Callable[[Path], str]
-"""Returns the same command, to be typed, with another output file."""
 NO_PLAN = "no host was changed, and no plan was written"
 NOTHING_DONE = "no host was contacted, and no file was written"
 CHECKED_FIRST = "runbook checks the output file before it contacts any host"
 
 
-def require_writable(out: Path | None, force: bool, retype: RetypeWithFile) -> None:
+def require_writable(out: Path | None, force: bool) -> None:
     """Check the output path before any host is asked. Raises UsageError."""
     if out is None:
         return
     directory = out.absolute().parent
     if out.is_dir():
-        retyped = retype(out / "plan.yaml")
+        retyped = _advise_file(out / "plan.yaml")
         raise UsageError(
             f"-o {out}: this is a directory; name a file in it",
             reference="file-unwritable",
@@ -35,7 +32,7 @@ def require_writable(out: Path | None, force: bool, retype: RetypeWithFile) -> N
     if not directory.is_dir():
         if os.path.lexists(directory):
             fault = f"{directory} is not a directory"
-            step = NextStep(retype(Path(out.name)), "writes into the current directory")
+            step = _advise_file(Path(out.name), "writes into the current directory")
         else:
             fault = f"the directory {directory} does not exist"
             step = NextStep(f"mkdir -p {shlex.quote(str(directory))}", "then the same command again")
@@ -49,15 +46,15 @@ def require_writable(out: Path | None, force: bool, retype: RetypeWithFile) -> N
             facts=f"{NOTHING_DONE}; {out} is unchanged",
             meaning="the plan may have been edited, so init overwrites it only with --force",
             next=(
-                NextStep(f"{retype(out)} --force", "overwrites it"),
-                NextStep(retype(find_free_name(out)), "keeps both files"),
+                RepeatCommand.changing({"--force": True}, "overwrites it"),
+                _advise_file(find_free_name(out), "keeps both files"),
             ),
         )
     if not os.access(directory, os.W_OK | os.X_OK):
-        raise _unwritable_error(out, f"{directory} is not writable", retype, NOTHING_DONE, CHECKED_FIRST)
+        raise _unwritable_error(out, f"{directory} is not writable", NOTHING_DONE, CHECKED_FIRST)
 
 
-def write(out: Path, text: str, force: bool, retype: RetypeWithFile) -> None:
+def write(out: Path, text: str, force: bool) -> None:
     """Write the file completely or not at all; do not overwrite one that appeared meanwhile. Raises UsageError."""
     has_reserved = False
     try:
@@ -72,8 +69,8 @@ def write(out: Path, text: str, force: bool, retype: RetypeWithFile) -> None:
             facts=f"no host was changed; another process created {out}",
             meaning="the plan is printed, but not saved in a file",
             next=(
-                NextStep(retype(find_free_name(out)), "asks the hosts again, and writes another file"),
-                NextStep(f"{retype(out)} --force", "overwrites it"),
+                _advise_file(find_free_name(out), "asks the hosts again, and writes another file"),
+                RepeatCommand.changing({"--force": True}, "overwrites it"),
             ),
         ) from None
     except OSError as error:
@@ -81,16 +78,20 @@ def write(out: Path, text: str, force: bool, retype: RetypeWithFile) -> None:
             out.unlink(missing_ok=True)
         meaning = "the plan is printed, but not saved in a file"
         why = f"it cannot be written: {error.strerror}"
-        raise _unwritable_error(out, why, retype, "no host was changed, and no file was written", meaning) from error
+        raise _unwritable_error(out, why, "no host was changed, and no file was written", meaning) from error
 
 
-def _unwritable_error(out: Path, why: str, retype: RetypeWithFile, facts: str, meaning: str) -> UsageError:
+def _unwritable_error(out: Path, why: str, facts: str, meaning: str) -> UsageError:
     directory = shlex.quote(str(out.absolute().parent))
     steps = (
         f"ls -ld {directory}; df -h {directory}",
-        NextStep(retype(Path("FILE")), "replace FILE with a path that you can write to"),
+        _advise_file(Path("FILE"), "replace FILE with a path that you can write to"),
     )
     return UsageError(f"-o {out}: {why}", reference="file-unwritable", facts=facts, meaning=meaning, next=steps)
+
+
+def _advise_file(out: Path, note: str = "") -> NextStep:
+    return RepeatCommand.changing({"-o": out, "--force": False}, note)
 
 
 def find_free_name(out: Path) -> Path:

@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import re
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote, unquote
 
-from runbook.base.errors import NextStep, Refused, RunbookError, UsageError
+from runbook.base.errors import NextStep, Refused, RepeatCommand, RunbookError, UsageError
 from runbook.base.packing import READABLE_FORMATS
 from runbook.discovery import stored_snapshot
 from runbook.discovery.surveying import describe_missed_backups, newest_backups
@@ -50,13 +50,10 @@ class RequestedSnapshot:
     is_bare: bool = field(default=False, compare=False)
     """Whether it was typed without an option. A store then means all of its data, with the shipped log."""
 
-    def resolve_on_host(
-        self, snapshot: SnapshotCandidate, hosts: Sequence[HostFacts], retype: Callable[[str], str]
-    ) -> SnapshotCandidate:
+    def resolve_on_host(self, snapshot: SnapshotCandidate, hosts: Sequence[HostFacts]) -> SnapshotCandidate:
         """Resolve a snapshot on a host's disk by member name. Raises UsageError if the node or its file does not exist.
 
         If no host answers, the member names are unknown. That is not the argument's fault, so it is not refused.
-        ``retype`` returns the same command with another snapshot.
         """
         if not self.node or all(host.why_silent for host in hosts):
             return snapshot
@@ -73,7 +70,10 @@ class RequestedSnapshot:
                 reference="snapshot-node-unknown",
                 facts="no host was changed, and no plan was written",
                 meaning="after host://, write the member's name, or the host as given with --host",
-                next=tuple(NextStep(retype(url), f"if it is on {host.setup.name or host.name}") for host, url in urls),
+                next=tuple(
+                    RepeatCommand.changing({"--snapshot": url}, f"if it is on {host.setup.name or host.name}")
+                    for host, url in urls
+                ),
             )
         if holder.is_api_only:
             raise UsageError(
@@ -81,13 +81,17 @@ class RequestedSnapshot:
                 reference="snapshot-node-unknown",
                 facts="no host was changed, and no plan was written",
                 meaning="a plan can take its snapshot from a member's host, but not from an API server's",
-                next=(NextStep(retype("FILE"), "after you have copied the snapshot to this machine"),),
+                next=(
+                    RepeatCommand.changing(
+                        {"--snapshot": "FILE"}, "after you have copied the snapshot to this machine"
+                    ),
+                ),
             )
         name = holder.setup.name or self.node
         if url := self._store_url(holder, f"host://{name}{rest}"):
             return stored_snapshot.look_up(url, hosts, with_log=self.is_bare)
-        self._require_file(holder, name, hosts, retype)
-        self._require_snapshot(holder, name, retype)
+        self._require_file(holder, name, hosts)
+        self._require_snapshot(holder, name)
         # `etcdutl snapshot status` does not compare the checksum, and hashing a large file would take too long here
         damage = f"the checksum of {self.path} on {name} is not verified yet: run `runbook preview --check`"
         if holder.named_file.revision is None:
@@ -107,9 +111,7 @@ class RequestedSnapshot:
         other_kind = holder.named_file.other_kind
         return store_file_url(place, name) if other_kind and other_kind.packed in READABLE_FORMATS else ""
 
-    def _require_file(
-        self, holder: HostFacts, name: str, hosts: Sequence[HostFacts], retype: Callable[[str], str]
-    ) -> None:
+    def _require_file(self, holder: HostFacts, name: str, hosts: Sequence[HostFacts]) -> None:
         """Raise UsageError if the host reports that the path is not a regular file. A missing answer is ignored."""
         stat = holder.named_file.stats.get(self.path)
         if self.path not in holder.named_file.stats or (stat and stat.kind == "regular file"):
@@ -127,10 +129,13 @@ class RequestedSnapshot:
             reference="snapshot-not-found",
             facts="no host was changed, and no plan was written",
             meaning="; ".join(("there is no snapshot at that path", candidates, *describe_missed_backups(hosts))),
-            next=(list_files, *(NextStep(retype(url), "if this is the right one") for url in others)),
+            next=(
+                list_files,
+                *(RepeatCommand.changing({"--snapshot": url}, "if this is the right one") for url in others),
+            ),
         )
 
-    def _require_snapshot(self, holder: HostFacts, name: str, retype: Callable[[str], str]) -> None:
+    def _require_snapshot(self, holder: HostFacts, name: str) -> None:
         """Raise Refused if the file on the host is not a snapshot. For a packed file, suggest how to unpack it."""
         other_kind = holder.named_file.other_kind
         if other_kind is None:
@@ -141,7 +146,9 @@ class RequestedSnapshot:
         if other_kind.packed:
             command, unpacked = unpack_command(self.path, other_kind.packed)
             url = f"host://{name}{unpacked}" if unpacked else f"host://{name}{os.path.dirname(self.path)}/FILE"
-            retry_step = NextStep(retype(url), "" if unpacked else "replace FILE with the name of the unpacked file")
+            retry_step = RepeatCommand.changing(
+                {"--snapshot": url}, "" if unpacked else "replace FILE with the name of the unpacked file"
+            )
             steps = [NextStep(ssh_command(holder.place, *command)), retry_step] if command else [retry_step]
         raise Refused(
             f"--snapshot host://{self.node}{self.path}: {other_kind.saw}. {other_kind.do}",
@@ -197,16 +204,13 @@ def _describe_non_file(stat: FileStat | None, name: str, host: str) -> str:
     return f"on {name}, this is not a file but a {stat.kind}"
 
 
-def parse_snapshot_argument(word: str, retype: Callable[[str], str], *, for_triage: bool = False) -> RequestedSnapshot:
-    """Parse ``--snapshot``. Raises UsageError for a value that no plan can hold, or a missing file.
-
-    ``retype`` returns the same command with another snapshot.
-    """
-    return replace(_parse(word, retype, for_triage), is_bare="?" not in word) if word else RequestedSnapshot()
+def parse_snapshot_argument(word: str, *, for_triage: bool = False) -> RequestedSnapshot:
+    """Parse ``--snapshot``. Raises UsageError for a value that no plan can hold, or a missing file."""
+    return replace(_parse(word, for_triage), is_bare="?" not in word) if word else RequestedSnapshot()
 
 
-def _parse(word: str, retype: Callable[[str], str], for_triage: bool) -> RequestedSnapshot:
-    retry_step = NextStep(retype("FILE"), "replace FILE with the right path or URL")
+def _parse(word: str, for_triage: bool) -> RequestedSnapshot:
+    retry_step = RepeatCommand.changing({"--snapshot": "FILE"}, "replace FILE with the right path or URL")
     if for_triage and (word.startswith("member://") or "until=" in word.partition("?")[2]):
         raise _usage_error(
             word, "has member:// or until=, which triage chooses itself", "name only a snapshot", retry_step

@@ -6,7 +6,7 @@ name, addresses, SSH host keys and boot id are all compared. One difference is e
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, combinations
 
 from runbook.base.errors import HostLocked, NextStep, Refused, UsageError
@@ -20,6 +20,7 @@ from runbook.discovery import draft as drafting
 from runbook.discovery.draft import UNLISTED_WARNING, Draft, StoredNodes, describe_missing_manifests, etcd_file
 from runbook.discovery.failed_logins import NEW_MACHINES
 from runbook.discovery.output_file import NO_PLAN, NOTHING_DONE
+from runbook.discovery.repeating import repeat_with_hosts
 from runbook.guidance.foreign_lock import LOCKED_MEANING
 from runbook.hosts.commands import ssh_command
 from runbook.model.command_lines import adopt_command
@@ -45,7 +46,6 @@ def make_draft(
     has_host_key: Mapping[str, bool] | None = None,
     stored: StoredNodes | None = None,
     upload: str = "",
-    retype: api_hosts.RetypeWithHosts = lambda hosts: " --host ".join(("runbook init", *hosts)),
     *,
     restores: bool = True,
 ) -> Draft:
@@ -64,11 +64,11 @@ def make_draft(
     if api_hosts.has_external_etcd(hosts) or api_hosts.has_member_outside_control_plane(hosts, stored):
         apis = api_hosts.find_api_hosts(hosts)
         others = [host for host in hosts if host not in apis]
-        _require_usable_external_etcd(hosts, others, retype)
-        api_hosts.require_etcd_and_api_hosts(hosts, stored, retype, restores=restores)
+        _require_usable_external_etcd(hosts, others)
+        api_hosts.require_etcd_and_api_hosts(hosts, stored, restores=restores)
         if restores:
             others = api_hosts.add_api_hosts(draft, hosts, resolved or {}, stored)
-    _require_usable_members(others, retype)
+    _require_usable_members(others)
     typed_workers = [host for host in others if not host.why_silent and not host.setup.member]
     for host in hosts:
         if host.setup.lock_holder:
@@ -96,15 +96,13 @@ def make_draft(
     return draft
 
 
-def _require_usable_external_etcd(
-    hosts: Sequence[HostFacts], without_api: Sequence[HostFacts], retype: api_hosts.RetypeWithHosts
-) -> None:
+def _require_usable_external_etcd(hosts: Sequence[HostFacts], without_api: Sequence[HostFacts]) -> None:
     without_services = [host for host in without_api if not (host.why_silent or host.setup.member)]
     if any(host.setup.lock_holder for host in without_services):
         _raise_for_missing_etcd(without_services, ())
     _require_usable_units([host for host in hosts if not host.why_silent])
     if not any(host.setup.member for host in hosts) and any(map(_find_other_distributions, without_services)):
-        _require_usable_members(without_api, retype)
+        _require_usable_members(without_api)
 
 
 def _choose_supervisors(draft: Draft, hosts: Sequence[HostFacts]) -> None:
@@ -137,10 +135,10 @@ def _choose_supervisors(draft: Draft, hosts: Sequence[HostFacts]) -> None:
                 draft.note("etcd", text, host.setup.name)
 
 
-def _require_usable_members(hosts: Sequence[HostFacts], retype: api_hosts.RetypeWithHosts) -> None:
+def _require_usable_members(hosts: Sequence[HostFacts]) -> None:
     answering = [host for host in hosts if not host.why_silent]
     if not answering:
-        raise failed_logins.no_host_read_error(hosts, retype(()))
+        raise failed_logins.no_host_read_error(hosts)
     _require_clear_settings(answering)
     _require_usable_units(answering)
     without_member = [host for host in answering if host.setup.api and not host.setup.member]
@@ -457,23 +455,18 @@ def is_same_machine(first: HostFacts, second: HostFacts) -> bool:
     return bool(known) or bool(first.setup.boot_id and second.setup.boot_id)
 
 
-def require_distinct_machines(
-    hosts: Sequence[HostFacts], words: Mapping[str, str], retype: Callable[[Sequence[str]], str]
-) -> None:
+def require_distinct_machines(hosts: Sequence[HostFacts], words: Mapping[str, str]) -> None:
     """Raise UsageError if two hosts on the command line are one machine. A plan never omits a host silently.
 
-    ``words``: the argument typed for each host, by the host's name; ``retype`` returns the same command with other
-    hosts.
+    ``words``: the argument typed for each host, by the host's name.
     """
     for first, second in combinations(hosts, 2):
         if is_same_machine(first, second):
             why = f"the host name is {first.hostname} on both, and no boot ID, address or SSH host key tells them apart"
-            raise host_twice_error(words[first.name], words[second.name], why, list(words.values()), retype)
+            raise host_twice_error(words[first.name], words[second.name], why, list(words.values()))
 
 
-def host_twice_error(
-    first: str, second: str, why: str, words: Sequence[str], retype: Callable[[Sequence[str]], str]
-) -> UsageError:
+def host_twice_error(first: str, second: str, why: str, words: Sequence[str]) -> UsageError:
     """Return the error for two arguments that mean one machine; the next command has only the first of them."""
     rest = list(words)
     rest.reverse()
@@ -484,7 +477,7 @@ def host_twice_error(
         reference="host-given-twice",
         facts=NOTHING_DONE,
         meaning="name each host once; if you meant another host, correct its --host",
-        next=(retype(rest),),
+        next=(repeat_with_hosts(rest),),
     )
 
 

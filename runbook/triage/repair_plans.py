@@ -71,7 +71,7 @@ class PlanWriter:
             )
             if self.checks and has_unignorable(blockers := self.checks.find_blockers(text, file)):
                 return _save_refused_plan(replace(way, blocked_by=tuple(blockers)), text, file)
-            write(file, text, False, str)
+            write(file, text, False)
             digest = self.digest(file)
         except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
             failed = by_hand(f"no plan could be written ({describe_write_error(error)}): name a directory with -o")
@@ -90,7 +90,7 @@ class PlanWriter:
 def _save_refused_plan(way: Way, text: str, file: Path) -> Way:
     """Keep the text under another name. A check may ask for a change in it, and no `init` writes a repair."""
     file = find_free_name(file.with_suffix(".refused"))
-    write(file, text, False, str)
+    write(file, text, False)
     return replace(way, steps=(*way.steps, by_hand(f"if the plan itself must change, edit and run {file}")))
 
 

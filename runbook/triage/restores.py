@@ -14,10 +14,11 @@ from runbook.base.errors import NextStep, RunbookError
 from runbook.base.text import list_first_few, listed
 from runbook.cluster.repair_files import RESET_ADVICE
 from runbook.discovery.draft import preview_command, run_command
-from runbook.discovery.init import GeneratedPlan, InitRequest, make_plan_from
+from runbook.discovery.init import GeneratedPlan, InitRequest, init_command, make_plan_from
 from runbook.discovery.kept_commands import BY_HAND
 from runbook.discovery.output_file import find_free_name, write
 from runbook.discovery.planned_paths import with_planned_credentials
+from runbook.discovery.repeating import repeat_with_hosts
 from runbook.hosts.commands import ssh_command
 from runbook.members.recovery import early_copy
 from runbook.model.network_address import host_and_port, is_self_address, parse_ip_address
@@ -177,10 +178,6 @@ class _DraftedPlan:
     size: int
     """Of its snapshot, in bytes."""
 
-    def typed(self, file: Path) -> str:
-        """Return the command that writes it to this file."""
-        return replace(self.init, out=file).command_line().removesuffix(" --force")
-
 
 def _plan_restore(way: Way, writer: PlanWriter, request: InitRequest, seen: Sequence[HostFacts], plan_name: str) -> Way:
     situation = writer.situation
@@ -209,9 +206,9 @@ def _plan_restore(way: Way, writer: PlanWriter, request: InitRequest, seen: Sequ
     if request.moved_hosts and not is_written:  # `init` would write a plan for the old addresses
         return way
     if request.origin and not is_written:  # `init` would drop the team's steps
-        again = replace(request, plans=request.plans or (None if writer.writes_restores else Path("plans")))
-        return replace(way, steps=(*way.steps, NextStep(again.command_line(), "writes the plan")))
-    writing = () if is_written else (NextStep(plan.typed(plan.file), "writes the plan"),)
+        plans = request.plans or (None if writer.writes_restores else Path("plans"))
+        return replace(way, steps=(*way.steps, repeat_with_hosts(request.hosts, "writes the plan", {"-o": plans})))
+    writing = () if is_written else (init_command(plan.init, plan.file, "writes the plan"),)
     return replace(
         way,
         steps=(
@@ -300,7 +297,7 @@ def _write_if_fit(plan: _DraftedPlan, writer: PlanWriter, setting: _RestoreSetti
         or restoring.plan_preparation(writer.situation, starts_kubelets=setting.starts_kubelets) != Work()
     ):
         return False
-    write(plan.file, plan.made.text, False, plan.typed)
+    write(plan.file, plan.made.text, False)
     return True
 
 
@@ -321,7 +318,11 @@ def _with_extract(way: Way, cluster: ClusterFacts, plan: _DraftedPlan) -> Way:
         "-o",
         f"{namespace}.yaml",
     )
-    return replace(way, extract=shlex.join(words), before_extract="" if existing_file else plan.typed(hosts_file))
+    return replace(
+        way,
+        extract=shlex.join(words),
+        before_extract="" if existing_file else init_command(plan.init, hosts_file).command,
+    )
 
 
 def _steps_before_run(situation: Situation, hosts: _RestoreHosts, generated: GeneratedPlan) -> Iterator[NextStep]:

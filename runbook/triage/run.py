@@ -7,12 +7,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base import invocation
-from runbook.base.errors import HostLocked, NextStep, Refused, RepeatCommand, RunbookError
+from runbook.base.errors import HostLocked, NextStep, Refused, RunbookError
 from runbook.cluster.tested_versions import describe_untested
 from runbook.discovery import api_hosts, failed_logins
 from runbook.discovery.draft import Draft
 from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts
-from runbook.model.login_options import HostArgument, LoginOptions
+from runbook.discovery.repeating import name_inventory_login, repeat_with_hosts
+from runbook.model.durations import format_duration
+from runbook.model.login_options import HostArgument
 from runbook.survey.analyzers.overload import patient_triage_step
 from runbook.survey.cause import Cure
 from runbook.survey.copies import forked_members
@@ -34,7 +36,7 @@ from runbook.triage.situation import Situation
 from runbook.triage.unfit_hosts import with_blocked_restores
 from runbook.triage.verdict import select_offered_ways
 from runbook.triage.warnings import find_warnings
-from runbook.triage.way import Way, by_hand
+from runbook.triage.way import NextTriage, Way, by_hand
 from runbook.triage.ways.investigate import list_investigation_steps, list_restarts_afterwards
 
 _CHECKED_COPIES = 5
@@ -57,7 +59,7 @@ def run_triage(
     finder = finder or HostFinder()
     request, first_answers, snapshot = finder.ask_hosts(replace(request, plans=out))
     facts, draft, seen = _collect_facts(request, first_answers, snapshot, options, tell)
-    patient_triage = _with_longer_timeouts(request).command_line() if facts.overloads else ""
+    patient_triage = _patient_triage(request).command if facts.overloads else ""
     overloads = tuple(replace(overload, patient_triage=patient_triage) for overload in facts.overloads)
     situation = Situation.from_facts(replace(facts, overloads=overloads))
     if wider_request := finder.widen_request(request, seen, unnamed_hosts.find_leads(situation.cluster)):
@@ -359,19 +361,13 @@ def _add_investigation_steps(way: Way, writer: PlanWriter, next_triage: NextStep
     return replace(way, plan="", steps=(*way.steps, next_triage))
 
 
-def _with_longer_timeouts(request: InitRequest) -> InitRequest:
-    """Return the request for an overloaded host, on which a login is slow too."""
-    timeouts = LoginOptions(
-        connect_timeout=max(float(request.ssh.connect_timeout), _PATIENT_CONNECT_TIMEOUT),
-        command_timeout=float(request.ssh.command_timeout) * _PATIENCE_FACTOR,
-    )
-    origin = request.origin
-    if origin:
-        typed_login = replace(
-            origin.typed_login, connect_timeout=timeouts.connect_timeout, command_timeout=timeouts.command_timeout
-        )
-        origin = replace(origin, typed_login=typed_login)
-    return replace(request, ssh=timeouts.override(request.ssh), origin=origin)
+def _patient_triage(request: InitRequest) -> NextStep:
+    """Return the triage for an overloaded host, on which a login is slow too."""
+    timeouts = {
+        "--connect-timeout": format_duration(max(float(request.ssh.connect_timeout), _PATIENT_CONNECT_TIMEOUT)),
+        "--command-timeout": format_duration(float(request.ssh.command_timeout) * _PATIENCE_FACTOR),
+    }
+    return repeat_with_hosts(request.hosts, changes={**name_inventory_login(request.ssh), **timeouts})
 
 
 def _next_triage_without_sudo(request: InitRequest, seen: Sequence[HostFacts]) -> NextStep:
@@ -382,7 +378,7 @@ def _next_triage_without_sudo(request: InitRequest, seen: Sequence[HostFacts]) -
             has_default_user = word.startswith("root@") and not isinstance(word, HostArgument)
             if failed_logins.lacks_users_keys(host) and has_default_user:
                 hosts[index] = invocation.sudo_user() + word.removeprefix("root")
-    return failed_logins.step_without_sudo(replace(request, plans=None).command_line_for(hosts))
+    return failed_logins.step_without_sudo(repeat_with_hosts(hosts, changes={"-o": None}))
 
 
 def _next_triage(request: InitRequest, cluster: ClusterFacts, user: str) -> NextStep:
@@ -390,7 +386,7 @@ def _next_triage(request: InitRequest, cluster: ClusterFacts, user: str) -> Next
     new_hosts = [
         f"{user}@[{host}]" if ":" in host else f"{user}@{host}" for host in unnamed_hosts.find_hosts_to_name(cluster)
     ]
-    command = request.command_line_for([*request.hosts, *new_hosts])
+    command = repeat_with_hosts([*request.hosts, *new_hosts], changes=name_inventory_login(request.ssh))
     if not (new_hosts or request.origin):  # with a plan, the command is short enough to be shown
-        return RepeatCommand(command, "shows what is left to do")
+        return NextTriage(command, "shows what is left to do")
     return NextStep(command, "reads all hosts" if cluster.unnamed_running_members else "shows what is left to do")

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from enum import IntEnum, auto
 from itertools import takewhile
 
-from runbook.base.errors import NextStep, RepeatCommand
+from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.base.text import list_first_few, listed, plural, printable
 from runbook.model.services import COMPONENTS
@@ -27,7 +27,7 @@ from runbook.triage.evidence import LABEL_WIDTH, format_steps
 from runbook.triage.grouping import ProblemGroup, describe_evidence, group_by, group_problems, merge_sentences
 from runbook.triage.newer_copies import NewerOption
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way
+from runbook.triage.way import NextTriage, Rank, Way
 from runbook.triage.ways.restoring import find_restore_blockers
 from runbook.triage.ways.salvage import is_salvage_the_only_option
 
@@ -285,7 +285,7 @@ class VerdictScreen:
         if not steps:
             return
         label = "Next:" if steps[0] == way.steps[0] else "Then:"
-        if work := [step for step in steps if not isinstance(step, RepeatCommand)]:
+        if work := [step for step in steps if not isinstance(step, NextTriage)]:
             yield from (label, *self._format_commands(work))
         if work != steps and not self.histories:
             yield from self._format_labelled("Then:" if work else label, "run triage again")
@@ -293,7 +293,7 @@ class VerdictScreen:
     def _format_commands(self, steps: Iterable[NextStep]) -> list[str]:
         if self.brevity >= Brevity.NOTES:
             steps = [NextStep(step.command) if step.verb in ("init", "preview", "run") else step for step in steps]
-        return format_steps([step for step in steps if not isinstance(step, RepeatCommand)], self.screen, "  ")
+        return format_steps([step for step in steps if not isinstance(step, NextTriage)], self.screen, "  ")
 
     def _format_options(self) -> Iterator[str]:
         """Yield the options that only a person can choose."""

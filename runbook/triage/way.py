@@ -228,3 +228,7 @@ def list_separate_cluster_losses(members: Sequence[MemberFacts]) -> tuple[LostWr
     return tuple(
         loss for loss in (LostWrites("empty-cluster", empty), LostWrites("other-cluster", other)) if loss.members
     )
+
+
+class NextTriage(NextStep):
+    """The same triage again. A screen says so in words, because the command is long, and the user has just typed it."""

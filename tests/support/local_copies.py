@@ -44,7 +44,7 @@ def store_at(home, url, signed_by=()):
 
 def read_named_snapshot(snapshot):
     try:
-        argument = snapshot_argument.parse_snapshot_argument(str(snapshot), str, for_triage=True)
+        argument = snapshot_argument.parse_snapshot_argument(str(snapshot), for_triage=True)
         return snapshot_argument.read_snapshot(argument)
     except RunbookError as error:
         return snapshot_argument.unusable_snapshot(error, str(snapshot))

@@ -6,10 +6,10 @@ import re
 from click.testing import CliRunner
 from jsonschema import Draft202012Validator
 
-from runbook.base.errors import RepeatCommand
 from runbook.base.layout import Screen
 from runbook.cli.main import cli
 from runbook.survey.cause import Cure, InspectionStep
+from runbook.triage.way import NextTriage
 
 SCHEMA = Draft202012Validator(json.loads(CliRunner().invoke(cli, ["schema", "triage"]).stdout))
 TERMINAL = Screen(80, 24)
@@ -35,7 +35,7 @@ def check_report(made):
     assert all(f"[{one.id}]" in piped for one in s.analysis.roots)
     for one in s.faults or s.analysis.roots:
         assert without_layout(one.remedy, s) in without_layout(piped, s) or (way.source and way.id in one.cured_by)
-    needed = [step.command for step in way.steps if not isinstance(step, InspectionStep | RepeatCommand)]
+    needed = [step.command for step in way.steps if not isinstance(step, InspectionStep | NextTriage)]
     needed += [text for _, text in made.warnings]
     if way.id not in (Cure.NOTHING, Cure.INVESTIGATE):
         needed += [way.plan, way.source, way.loses]

@@ -110,12 +110,12 @@ def test_later_copies_are_not_adopted_but_one_of_them_blocks_nothing(laptop):
 
     good, by_directory = held(), held(["format", "runbook/host-directory/v2"])
     edit(directory / "journal.jsonl", lambda line: line.update(format="runbook/journal/v2"))
-    run, typed = host_copy(SECOND).name, host_copies.AdoptRequest()
+    run = host_copy(SECOND).name
     for later in (by_directory, held()):
         with pytest.raises(UsageError) as refused:
-            journal_choice.choose_journal({"m1": later, "m2": later, "m3": good}, run, typed)
+            journal_choice.choose_journal({"m1": later, "m2": later, "m3": good}, run)
         assert refused.value.reference == "other-version"
-        chosen = journal_choice.choose_journal({"m1": later, "m2": good, "m3": good}, run, typed)
+        chosen = journal_choice.choose_journal({"m1": later, "m2": good, "m3": good}, run)
         assert any(later.newer_format_note in said for said in chosen.differences)
 
 

@@ -413,9 +413,7 @@ def read_host_copy(release):
 
 @each_resumable
 def test_a_run_is_taken_from_its_host(release):
-    chosen = journal_choice.choose_journal(
-        {"m1": read_host_copy(release)}, host_copy(release).name, host_copies.AdoptRequest()
-    )
+    chosen = journal_choice.choose_journal({"m1": read_host_copy(release)}, host_copy(release).name)
     assert chosen.journal == (host_copy(release) / "journal.jsonl").read_bytes()
     assert chosen.history.status == "preparing"
 
@@ -423,14 +421,14 @@ def test_a_run_is_taken_from_its_host(release):
 def test_an_unsigned_journal_is_never_taken_from_a_host():
     copies = dict.fromkeys(("m1", "m2", "m3"), read_host_copy(FIRST))
     with pytest.raises(UsageError) as refused:
-        journal_choice.choose_journal(copies, host_copy(FIRST).name, host_copies.AdoptRequest(("m1",)))
+        journal_choice.choose_journal(copies, host_copy(FIRST).name)
     assert refused.value.reference == "other-version"
     assert FIRST.commit in refused.value.next[0]
 
 
 def test_one_unsigned_copy_does_not_block_a_signed_run():
     copies = {"m1": read_host_copy(FIRST), "m2": read_host_copy(SECOND)}
-    assert journal_choice.choose_journal(copies, host_copy(SECOND).name, host_copies.AdoptRequest()).source == "m2"
+    assert journal_choice.choose_journal(copies, host_copy(SECOND).name).source == "m2"
 
 
 @each_release

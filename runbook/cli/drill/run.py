@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -10,7 +9,7 @@ from typing import Any
 
 import click
 
-from runbook.base.errors import Unverified
+from runbook.base.errors import RepeatCommand, Unverified
 from runbook.base.formats import first_event
 from runbook.base.text import as_json, printable, visible
 from runbook.cli.error_advice import add_advice
@@ -103,13 +102,13 @@ def run(ctx: click.Context, /, source: str, endpoint: str, region: str, output: 
         click.echo(as_json(event))
 
     if game_day:
-        _show_score(game.play(drill, seed, emit, print_notice), ctx.meta["words"], emit, output)
+        _show_score(game.play(drill, seed, emit, print_notice), emit, output)
         return
     outcome = drills.run(drill, emit, print_notice)
     result = outcome.statement["predicate"]
     error = outcome.error
     if error:
-        add_advice(error, shlex.join(["runbook", *ctx.meta["words"]]), "after fixing the cause")
+        add_advice(error, RepeatCommand.unchanged(), "after fixing the cause")
         error.is_reported = True
     if output == "json":
         exit_fields = error.document() if error else {"exit_code": 0, "error": None}
@@ -136,12 +135,11 @@ def _require_compatible_options(game_day: bool, seed: int | None, settings: dict
             raise click.UsageError(f"--game-day and --{name} cannot be used together")
 
 
-def _show_score(score_sheet: Json, argv: list[str], emit: Callable[[Json], None], output: str) -> None:
+def _show_score(score_sheet: Json, emit: Callable[[Json], None], output: str) -> None:
     error = None
     if not score_sheet["recovered"]:
         error = Unverified(score.title(score_sheet), reference="game-day-not-recovered")
-        seed_option = [] if any(word.startswith("--seed") for word in argv) else [f"--seed={score_sheet['seed']}"]
-        add_advice(error, shlex.join(["runbook", *argv, *seed_option]), "plays the same fault again")
+        add_advice(error, RepeatCommand.changing({"--seed": str(score_sheet["seed"])}), "plays the same fault again")
         error.is_reported = True
     if output == "json":
         exit_fields = error.document() if error else {"exit_code": 0, "error": None}

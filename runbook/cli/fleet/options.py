@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
 import click
 
-from runbook.base.errors import RunbookError
+from runbook.base.errors import RepeatCommand, RunbookError
 from runbook.cli.error_advice import add_advice
 from runbook.cli.snapshot.output import print_notice, show
 from runbook.drill.record import Json
@@ -57,7 +56,9 @@ def run_and_show(
     results = pool.run(fleet, verb, jobs or 1, print_notice)
     if error := pool.worst_failure(results):
         first_failure = next(result for result in results if result["exit_code"] == error.code)
-        retry_command = shlex.join(["runbook", "fleet", verb, str(inventory), "--index", str(first_failure["index"])])
+        retry_command = RepeatCommand.changing(
+            {"--index": str(first_failure["index"]), "--jobs": None, "--selector": None}
+        )
         add_advice(error, retry_command, f"repeats {first_failure['cluster']}")
     show_page({"fleet": fleet.name, "clusters": results}, pages.results_page(fleet.name, verb, results), output, error)
 

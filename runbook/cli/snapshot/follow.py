@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import click
 
-from runbook.backup.arguments import load_plan_argument, snapshot_command
+from runbook.backup.arguments import load_plan_argument
 from runbook.backup.follow import service
-from runbook.base.errors import Interrupted, RunbookError
+from runbook.base.errors import Interrupted, RepeatCommand, RunbookError
 from runbook.cli.error_advice import add_advice
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import BACKUP_PLAN, OUTPUT
@@ -35,7 +35,7 @@ def follow(plan: str, once: bool, new_base: bool, output: str) -> None:
     at once. Exit code 8 means that the store or the cluster did not answer.
     """
     backup = load_plan_argument(plan, "follow", print_notice)
-    retry_command = snapshot_command("follow", plan)
+    retry_command = RepeatCommand.unchanged()
     try:
         chain = service.follow(backup, print_notice, once=once, new_base=new_base)
     except KeyboardInterrupt:

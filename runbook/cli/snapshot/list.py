@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from datetime import UTC, datetime
 from functools import partial
 
@@ -40,12 +39,10 @@ def list_(plan_or_url: str, max_age: float | None, wants_all: bool, endpoint: st
     PLAN is a backup plan or a restore plan. The newest good snapshot comes first. A + marks a verified snapshot.
     """
     now = datetime.now(UTC)
-    words = click.get_current_context().meta.get("words")
-    typed = shlex.join(["runbook", *words]) if words else ""
-    argument = open_listed_store(plan_or_url, print_notice, endpoint, region, typed)
+    argument = open_listed_store(plan_or_url, print_notice, endpoint, region)
     is_inventory = output == "json" and not max_age  # programs rely on getting every snapshot
     find_drill = partial(find_last_drill, with_schedule=bool(max_age))
-    listing = list_store(argument, now, find_drill, read_all=wants_all or is_inventory, max_age=max_age, typed=typed)
+    listing = list_store(argument, now, find_drill, read_all=wants_all or is_inventory, max_age=max_age)
     refusal = find_refusal(listing.window, listing.last_drill, max_age, argument, now) if max_age else None
     show(listing.document | (refusal.document() if refusal else {}), listing.text, output)
     if output == "text":

@@ -10,6 +10,7 @@ import click
 
 from runbook.backup.arguments import load_plan_argument, snapshot_command, translate_errors
 from runbook.backup.save import save as save_snapshot
+from runbook.base.errors import RepeatCommand
 from runbook.base.text import size
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ALLOW_UNENCRYPTED, BACKUP_PLAN, NEW_CLUSTER, OUTPUT
@@ -37,7 +38,7 @@ def save(plan: str, new_cluster: bool, allow_unencrypted: bool, output: str) -> 
         backup = replace(backup, allow_unencrypted=True)
     with (
         translate_errors(
-            [snapshot_command("list", plan), snapshot_command("save", plan)],
+            [snapshot_command("list", plan), RepeatCommand.unchanged()],
             "the previous snapshot is still the newest",
         ),
         waiting.printing_notices(sys.stderr),

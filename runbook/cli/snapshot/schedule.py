@@ -11,7 +11,7 @@ import click
 from runbook.backup.arguments import load_backup_plan
 from runbook.backup.schedule import cronjob, install_script, unit_files
 from runbook.backup.schedule.render import ScheduleKind, render
-from runbook.base.errors import NextStep, UsageError, format_closing
+from runbook.base.errors import NextStep, RepeatCommand, UsageError, format_closing
 from runbook.base.text import as_json
 from runbook.cli.executable import find_service_executable
 from runbook.cli.options import BACKUP_PLAN, OUTPUT
@@ -72,7 +72,7 @@ def schedule(
             reference="options-exclude-each-other",
             facts="nothing was changed",
             meaning="--only selects one of the Kubernetes objects, and --systemd prints none",
-            next=(f"runbook snapshot schedule {shlex.quote(plan)} --systemd",),
+            next=(RepeatCommand.changing({"--systemd": True}),),
         )
     kind = _choose_kind(systemd, only)
     program = find_service_executable(Path(plan), warn=systemd and not out)

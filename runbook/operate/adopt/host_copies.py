@@ -10,12 +10,11 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from runbook.base import formats
-from runbook.base.errors import Halted, NextStep, UsageError, command
+from runbook.base import formats, typed_command
+from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.shell import load
 from runbook.base.untrusted import decode_base64_or_empty
 from runbook.hosts.small_files import READ_TIMEOUT, RemoteFile, fetch_files, parse_number, why_unusable
-from runbook.model.login_options import as_options, host_options
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import HOST_LOCK_PATH, Hosts
@@ -45,16 +44,6 @@ class AdoptRequest:
     ssh_settings: Mapping[str, str] = field(default_factory=dict)
     workspace: str = Paths().workspace
     run_id: str = ""
-
-    def retry_command(self, run_id: str, workspace: str = "") -> str:
-        """Return the same command for this run."""
-        workspace = workspace or self.workspace
-        options = {
-            **as_options(self.ssh_settings),
-            "--workspace": workspace if workspace != Paths().workspace else "",
-            "--run": run_id,
-        }
-        return command(("runbook", "adopt", *host_options(self.host_arguments)), options)
 
 
 @dataclass(frozen=True)
@@ -237,18 +226,31 @@ def started_commands(copies: Mapping[str, HostCopy | str]) -> dict[str, tuple[st
     return {name: copy.command_keys for name, copy in copies.items() if isinstance(copy, HostCopy)}
 
 
-def require_any_answer(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptRequest) -> None:
+def advise_another_host(run_id: str, note: str) -> NextStep:
+    """Return the typed `adopt` for this run, with a placeholder for one more host."""
+    return RepeatCommand.changing({"--run": run_id}).extending({"--host": "HOST"}, note)
+
+
+def unless_plan_names_hosts(*steps: NextStep) -> tuple[NextStep, ...]:
+    """Return these steps, which name other hosts, logins or workspaces. With a plan, repeat the command."""
+    typed = typed_command.current()
+    if typed.verb == "adopt" and not typed.has("PLAN"):
+        return steps
+    return (RepeatCommand.unchanged("once the hosts answer; the plan has their addresses and logins"),)
+
+
+def require_any_answer(answers: Mapping[str, KnownRuns | HostFailure]) -> None:
     """Raise Halted if no host could be asked."""
     troubles = {host: answer for host, answer in answers.items() if isinstance(answer, HostFailure)}
     if len(troubles) == len(answers):
-        raise _no_host_answers_error(troubles, request)
+        raise _no_host_answers_error(troubles)
 
 
 def select_run(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptRequest) -> str:
     """Return the run to take over. Raises UsageError if no single run fits, Halted if no host could be asked."""
     requested_id = request.run_id
     known_runs = [answer for answer in answers.values() if isinstance(answer, KnownRuns)]
-    require_any_answer(answers, request)
+    require_any_answer(answers)
     locked_ids = sorted({answer.locked_run_id for answer in known_runs if answer.locked_run_id})
     existing_ids = sorted({run_dir.rsplit("/", 1)[-1] for answer in known_runs for run_dir in answer.run_dirs})
     silent_hosts = ", ".join(host for host, answer in answers.items() if isinstance(answer, HostFailure))
@@ -263,7 +265,7 @@ def select_run(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptReq
             reference="run-unknown",
             facts="nothing was changed",
             meaning=doubt or "the run is in another workspace, or on hosts that you did not name",
-            next=(NextStep(request.retry_command(requested_id, "DIR"), "DIR: spec.paths.workspace in the run's plan"),),
+            next=(RepeatCommand.changing({"--workspace": "DIR"}, "DIR: spec.paths.workspace in the run's plan"),),
         )
     candidates = locked_ids if len(locked_ids) == 1 else existing_ids
     if len(candidates) == 1:
@@ -281,20 +283,20 @@ def select_run(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptReq
         reference="run-ambiguous",
         facts="nothing was changed",
         meaning="a run's ID contains the time when it began; the newest run is usually the right one",
-        next=tuple(request.retry_command(run_id) for run_id in candidates),
+        next=tuple(RepeatCommand.changing({"--run": run_id}) for run_id in candidates),
     )
 
 
 SSH_OPTION_BY_CAUSE = {
-    HostFailureCause.KEY_UNKNOWN: ("knownHostsFile", "FILE: a known-hosts file that has the host's key"),
-    HostFailureCause.KEY_CHANGED: ("knownHostsFile", "FILE: a known-hosts file that has the host's key"),
-    HostFailureCause.LOGIN_REFUSED: ("identityFile", "FILE: the private key that the host accepts"),
-    HostFailureCause.SETTINGS: ("identityFile", "FILE: the private key that the host accepts"),
+    HostFailureCause.KEY_UNKNOWN: ("--known-hosts-file", "FILE: a known-hosts file that has the host's key"),
+    HostFailureCause.KEY_CHANGED: ("--known-hosts-file", "FILE: a known-hosts file that has the host's key"),
+    HostFailureCause.LOGIN_REFUSED: ("--identity-file", "FILE: the private key that the host accepts"),
+    HostFailureCause.SETTINGS: ("--identity-file", "FILE: the private key that the host accepts"),
 }
 """The option that may help, and when, by the trouble's cause."""
 
 
-def _no_host_answers_error(troubles: Mapping[str, HostFailure], request: AdoptRequest) -> Halted:
+def _no_host_answers_error(troubles: Mapping[str, HostFailure]) -> Halted:
     """Return the error if no host could be asked. It suggests fixes if this machine cannot log in."""
     advice: list[NextStep] = []
     for compare_command, trust_command in sorted(
@@ -309,16 +311,9 @@ def _no_host_answers_error(troubles: Mapping[str, HostFailure], request: AdoptRe
     helpful_options = dict.fromkeys(
         SSH_OPTION_BY_CAUSE[trouble.cause] for trouble in troubles.values() if trouble.cause in SSH_OPTION_BY_CAUSE
     )
-    for key, note in helpful_options:
-        command_with_option = AdoptRequest(
-            request.host_arguments, {**request.ssh_settings, key: "FILE"}, request.workspace
-        ).retry_command(request.run_id)
-        advice.append(NextStep(command_with_option, note))
-    advice.append(
-        NextStep(
-            request.retry_command(request.run_id),
-            "after fixing the login" if helpful_options else "once a host answers",
-        )
+    advice += unless_plan_names_hosts(
+        *(RepeatCommand.changing({option: "FILE"}, note) for option, note in helpful_options),
+        RepeatCommand.unchanged("after fixing the login" if helpful_options else "once a host answers"),
     )
     headline, _ = describe_unread_hosts(troubles.values())
     host_lines = [

@@ -18,8 +18,8 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from runbook.base import formats
-from runbook.base.errors import Halted, NextStep, UsageError
-from runbook.base.pasting import Prose
+from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
+from runbook.base.pasting import Prose, format_command
 from runbook.base.text import group_hosts_by_message, plural
 from runbook.model.events import Event
 from runbook.model.transport import HOST_LOCK_PATH
@@ -28,8 +28,9 @@ from runbook.operate.adopt.host_copies import (
     NO_RUN_DIRECTORY,
     PLAN_FILE,
     SETTINGS_FILE,
-    AdoptRequest,
     HostCopy,
+    advise_another_host,
+    unless_plan_names_hosts,
 )
 from runbook.procedures import registry
 from runbook.procedures.replay import replay
@@ -89,20 +90,20 @@ class JournalChoice:
     is_end_confirmed: bool = False
 
 
-def choose_journal(copies: Mapping[str, HostCopy | str], run_id: str, request: AdoptRequest) -> JournalChoice:
-    """Return the best copy. Raises Halted, with commands based on ``request``, if no copy is usable.
+def choose_journal(copies: Mapping[str, HostCopy | str], run_id: str) -> JournalChoice:
+    """Return the best copy. Raises Halted if no copy is usable.
 
     Raises UsageError if the run is of a release that this one cannot take over.
     """
     host_copies = {name: copy for name, copy in copies.items() if isinstance(copy, HostCopy)}
-    _require_known_release(host_copies, run_id, request)
+    _require_known_release(host_copies, run_id)
     journals = {
         name: _drop_superseded_lines(copy)
         for name, copy in host_copies.items()
         if copy.lines and copy.lines[0].get("run") == run_id
     }
     if not journals:
-        raise _no_journal_error(copies, run_id, request)
+        raise _no_journal_error(copies, run_id)
     voters = {name: copy for name, copy in host_copies.items() if not copy.is_local and copy.accepted_keys} or journals
     genuine_keys = find_genuine_keys(voters)
     genuine = {
@@ -111,7 +112,7 @@ def choose_journal(copies: Mapping[str, HostCopy | str], run_id: str, request: A
         if (genuine_part := _genuine_part(copy, genuine_keys)).lines
     }
     if not genuine:
-        raise _contradiction_error(voters, run_id, request)
+        raise _contradiction_error(voters, run_id)
     accepted = _find_accepted_engines(genuine, host_copies)
     ranks = {name: _rank(copy, accepted, genuine) for name, copy in genuine.items()}
     source, best = max(genuine.items(), key=lambda item: ranks[item[0]])
@@ -143,7 +144,7 @@ def choose_journal(copies: Mapping[str, HostCopy | str], run_id: str, request: A
     )
 
 
-def _require_known_release(host_copies: Mapping[str, HostCopy], run_id: str, request: AdoptRequest) -> None:
+def _require_known_release(host_copies: Mapping[str, HostCopy], run_id: str) -> None:
     """Raise UsageError for a run of 0.1.0 or of a later release. One host cannot outvote the others' copies."""
     headers = {name: first_line(copy.files.get(JOURNAL_FILE, b"")) for name, copy in host_copies.items()}
     newer_release_hosts = [name for name, copy in host_copies.items() if copy.newer_format_note]
@@ -166,7 +167,12 @@ def _require_known_release(host_copies: Mapping[str, HostCopy], run_id: str, req
             facts="nothing was changed",
             meaning="any host could have written that journal, so this version does not take it over",
             next=migrations.with_first_release(
-                [NextStep(request.retry_command(run_id), "only if you trust these hosts")]
+                [
+                    NextStep(
+                        format_command(t"runbook adopt --host HOST --run {run_id}"),
+                        "HOST: a host of the run that you trust",
+                    )
+                ]
             ),
         )
 
@@ -251,7 +257,7 @@ def find_valid_plans(copies: Mapping[str, HostCopy | str], run_id: str) -> list[
     )
 
 
-def _contradiction_error(voters: Mapping[str, HostCopy], run_id: str, request: AdoptRequest) -> HostsContradict:
+def _contradiction_error(voters: Mapping[str, HostCopy], run_id: str) -> HostsContradict:
     """Return the error for hosts that do not agree on any engine's key."""
     return HostsContradict(
         f"the hosts have different journals of {run_id}, "
@@ -260,13 +266,12 @@ def _contradiction_error(voters: Mapping[str, HostCopy], run_id: str, request: A
         facts="nothing was changed",
         meaning="one of these hosts may have a forged journal",
         next=(
-            NextStep(
-                f"{request.retry_command(run_id)} --host HOST",
-                "HOST: another host of the run, whose copy may settle which journal is right",
+            *unless_plan_names_hosts(
+                advise_another_host(
+                    run_id, "HOST: another host of the run, whose copy may settle which journal is right"
+                )
             ),
-            Prose(
-                f"or find out which host is right, disconnect the others, then type: {request.retry_command(run_id)}"
-            ),
+            Prose(f"or find out which host is right, disconnect the others, then type: {RepeatCommand.unchanged()}"),
         ),
     )
 
@@ -439,16 +444,14 @@ def _describe_difference(other: HostCopy | str, best: HostCopy) -> str:
     return f"its journal lacks the last {missing_count} {noun}{suffix}"
 
 
-def _no_journal_error(copies: Mapping[str, HostCopy | str], run_id: str, request: AdoptRequest) -> Halted:
+def _no_journal_error(copies: Mapping[str, HostCopy | str], run_id: str) -> Halted:
     """Return the error. Suggest removing a lock by hand only if all hosts showed an empty directory of the run."""
     details = (
         "; ".join(f"{name}: {_describe_unusable_copy(copy)}" for name, copy in copies.items())
         or "no run directory was found"
     )
     message = f"no host has a journal of {run_id}: {details}"
-    add_host_step = NextStep(
-        f"{request.retry_command(run_id)} --host HOST", "HOST: another control-plane host of the run"
-    )
+    add_host_step = advise_another_host(run_id, "HOST: another control-plane host of the run")
     if copies and all(
         isinstance(copy, HostCopy) and not copy.files and _has_only_lock_commands(copy) for copy in copies.values()
     ):
@@ -458,7 +461,7 @@ def _no_journal_error(copies: Mapping[str, HostCopy | str], run_id: str, request
             facts="nothing was changed",
             meaning="the run locked these hosts, and apparently changed nothing else",
             next=(
-                add_host_step,
+                *unless_plan_names_hosts(add_host_step),
                 Prose(
                     "if all hosts report this, and no runbook process works on the run, type on each host: "
                     f"rm {HOST_LOCK_PATH}"
@@ -470,9 +473,11 @@ def _no_journal_error(copies: Mapping[str, HostCopy | str], run_id: str, request
         reference="no-journal-on-hosts",
         facts="nothing was changed; the lock stays, because that run may have stopped the cluster",
         meaning="the journal is in another workspace, or on hosts that you did not name",
-        next=(
+        next=unless_plan_names_hosts(
             add_host_step,
-            NextStep(request.retry_command(run_id, "DIR"), "DIR: spec.paths.workspace in the run's plan, if set"),
+            RepeatCommand.changing(
+                {"--run": run_id, "--workspace": "DIR"}, "DIR: spec.paths.workspace in the run's plan, if set"
+            ),
         ),
     )
 

@@ -86,7 +86,7 @@ def _require_own(hosts: Hosts, listing: RunListing, meant: MeantRun, open_ids: s
 
 def _foreign_run_error(hosts: Hosts, listing: RunListing, meant: MeantRun, on_hosts: RunOnHosts) -> HostLocked:
     plan = listing.plan
-    look = NextStep(plan_runs.format_command("status", plan), "shows that run, and changes nothing")
+    look = NextStep(plan_runs.command_for_plan("status", plan), "shows that run, and changes nothing")
     sentences: ClosingSentences = {
         "facts": "nothing was changed",
         "meaning": (

@@ -5,25 +5,23 @@ This changes nothing. Only the hosts in the responder's file are asked, whatever
 
 from __future__ import annotations
 
-import contextlib
 import posixpath
-import shlex
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
+from runbook.base.pasting import format_command
 from runbook.base.text import columns, listed, printable
 from runbook.guidance import plan_handle
 from runbook.model.command_lines import adopt_command, triage_command
 from runbook.model.host_lock import plan_name_in
-from runbook.model.login_options import LoginOptions, format_destination
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.model.trouble import HostFailure
 from runbook.operate.adopt import host_copies, journal_choice
-from runbook.operate.adopt.host_copies import NO_RUN_DIRECTORY, PLAN_FILE, AdoptRequest, HostCopy, KnownRuns
+from runbook.operate.adopt.host_copies import NO_RUN_DIRECTORY, PLAN_FILE, HostCopy, KnownRuns
 from runbook.operate.adopt.journal_choice import JournalChoice
 from runbook.planfile import load as planfile
 from runbook.planfile.problems import PlanErrors
@@ -94,21 +92,9 @@ def node_targets(plan: Plan) -> list[Target]:
     return [Target(plan, RunInputs(), node) for node in plan.nodes]
 
 
-def request_for(plan: Plan) -> AdoptRequest:
-    """Return the options of ``adopt --host`` that come closest to the plan."""
-    destinations = tuple(format_destination(node.host, node.ssh.user, node.ssh.port) for node in plan.nodes)
-    first_node = plan.nodes[0]
-    return AdoptRequest(
-        destinations, LoginOptions.from_ssh(first_node.ssh).as_plan_values(), first_node.paths.workspace
-    )
-
-
-def format_command(verb: str, plan: Plan, run_id: str = "") -> str:
+def command_for_plan(verb: str, plan: Plan, run_id: str = "") -> str:
     """Return ``runbook VERB PLAN``, for one of its runs if that is named."""
-    arguments = ["runbook", verb, str(plan.file)]
-    if run_id:
-        arguments += ["--run", run_id]
-    return shlex.join(arguments)
+    return format_command(t"runbook {verb} {plan.file} { {'--run': run_id} }")
 
 
 def advise_takeover(plan: Plan, on_hosts: RunOnHosts) -> NextStep:
@@ -116,7 +102,7 @@ def advise_takeover(plan: Plan, on_hosts: RunOnHosts) -> NextStep:
     if local_checks.is_kept_by_a_run(plan) or not on_hosts.is_of_plan:
         command = adopt_command(answering_targets(plan, on_hosts)[0].host, on_hosts.id)
     else:
-        command = format_command("adopt", plan, on_hosts.id if on_hosts.has_namesakes else "")
+        command = command_for_plan("adopt", plan, on_hosts.id if on_hosts.has_namesakes else "")
     return NextStep(command, _TAKES_OVER)
 
 
@@ -142,7 +128,7 @@ def read_run(hosts: Hosts, listing: RunListing, run_id: str) -> RunOnHosts:
         for name, answer in listing.answers.items()
     }
     copies = {**missing_reasons, **host_copies.fetch_copies(hosts, listing.run_dirs(run_id))}
-    choice = journal_choice.choose_journal(copies, run_id, request_for(plan))
+    choice = journal_choice.choose_journal(copies, run_id)
     has_plan_name = plan_name_in(run_id) == plan.name
     is_of_plan = has_plan_name and plan_handle.is_same_operation(plan, parse_run_plan(choice, plan))
     has_namesakes = listing.list_candidates() != [run_id]
@@ -155,17 +141,16 @@ def find_run(hosts: Hosts, plan: Plan, verb: str, run_id: str = "") -> RunOnHost
     Only ``status`` takes the ID of another plan's run. Raises UsageError, Halted.
     """
     listing = list_runs(hosts, plan)
-    with advice_to_repeat(format_command(verb, plan, run_id)):
-        host_copies.require_any_answer(listing.answers, request_for(plan))
-        if run_id:
-            return _find_named_run(hosts, listing, verb, run_id)
-        candidates = [read_run(hosts, listing, candidate_id) for candidate_id in listing.list_candidates()]
+    host_copies.require_any_answer(listing.answers)
+    if run_id:
+        return _find_named_run(hosts, listing, verb, run_id)
+    candidates = [read_run(hosts, listing, candidate_id) for candidate_id in listing.list_candidates()]
     open_runs = [run for run in candidates if run.is_open_run_of_plan]
     open_runs = [run for run in open_runs if listing.list_locked_hosts(run.id)] or open_runs
     if not open_runs:
         raise no_run_error(listing, verb=verb)
     if len(open_runs) > 1:
-        raise _several_runs_error(plan, verb, open_runs)
+        raise _several_runs_error(plan, open_runs)
     return open_runs[0]
 
 
@@ -192,17 +177,6 @@ def parse_run_plan(choice: JournalChoice, file_plan: Plan) -> Plan:
     return run_plan
 
 
-@contextlib.contextmanager
-def advice_to_repeat(command: str) -> Iterator[None]:
-    """Replace the advice to name other hosts or logins: the plan has them all, and a look must not lead to `adopt`."""
-    try:
-        yield
-    except Halted as error:
-        retry_step = RepeatCommand(command, "once the hosts answer; the plan has their addresses and logins")
-        error.next = (*(step for step in error.next if step.verb != "adopt"), retry_step)
-        raise
-
-
 def no_run_error(listing: RunListing, run_id: str = "", *, verb: str = "") -> UsageError:
     """Return the error if the hosts lack the run with this ID, or any open run of the plan."""
     plan = listing.plan
@@ -219,7 +193,7 @@ def no_run_error(listing: RunListing, run_id: str = "", *, verb: str = "") -> Us
     if verb != "adopt":  # only `adopt` refuses a run that the hosts have, if it is another plan's
         locking_ids = [other_id for other_id in locking_ids if other_id != run_id]
     shows = "shows the run that has locked the hosts, and how to take it over"
-    looks = [NextStep(format_command("status", plan, other_id), shows) for other_id in locking_ids]
+    looks = [NextStep(command_for_plan("status", plan, other_id), shows) for other_id in locking_ids]
     takeovers = [_advise_adopting_other_run(listing, other_id) for other_id in locking_ids if verb == "adopt"]
     next_steps = [*looks, *takeovers, NextStep("runbook runs", "lists the runs on this machine, also the closed ones")]
     if not (run_id or locking_ids or silent_hosts):
@@ -241,12 +215,12 @@ def _advise_adopting_other_run(listing: RunListing, run_id: str) -> NextStep:
     return NextStep(adopt_command(listing.plan.node(host), run_id, workspace), _TAKES_OVER)
 
 
-def _several_runs_error(plan: Plan, verb: str, open_runs: Sequence[RunOnHosts]) -> UsageError:
+def _several_runs_error(plan: Plan, open_runs: Sequence[RunOnHosts]) -> UsageError:
     rows = columns([(run.id, printable(run.choice.history.display_status)) for run in open_runs], "  ")
     return UsageError(
         "\n".join([f"{plan.file} has more than one open run on its hosts; name one of these:", *rows]),
         reference="run-ambiguous",
         facts="nothing was changed",
         meaning="a run stays open until `runbook finish`; the newest is listed first",
-        next=tuple(format_command(verb, plan, run.id) for run in open_runs),
+        next=tuple(RepeatCommand.changing({"--run": run.id}) for run in open_runs),
     )

@@ -78,9 +78,8 @@ def _watch_without_hosts(plan: Plan) -> Iterator[StatusReading]:
 
 def _require_meant_run(hosts: Hosts, listing: RunListing, open_runs: Sequence[LocalRun]) -> MeantRun:
     plan = listing.plan
-    with plan_runs.advice_to_repeat(plan_runs.format_command("status", plan)):
-        host_copies.require_any_answer(listing.answers, plan_runs.request_for(plan))
-        meant = meant_run.find_meant_run(hosts, listing, open_runs)
+    host_copies.require_any_answer(listing.answers)
+    meant = meant_run.find_meant_run(hosts, listing, open_runs)
     if meant is None:
         error = plan_runs.no_run_error(listing)
         error.next = (*_advise_to_close(plan, ""), *error.next)

@@ -9,12 +9,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook import __version__
-from runbook.base.errors import Halted, NextStep, command
+from runbook.base.errors import Halted, RepeatCommand
 from runbook.base.files import read_regular_file, replace_file
 from runbook.hosts.host_argument import parse_targets
 from runbook.model.command_lines import adopt_command
 from runbook.model.events import Event
-from runbook.model.login_options import as_options
 from runbook.model.own_step import OwnStep
 from runbook.model.plan import OwnCheck, Plan, Ssh
 from runbook.model.run_status import RunStatus, Trigger
@@ -46,7 +45,7 @@ Connect = Callable[[Sequence[Target], Claim], RunHosts]
 class Takeover:
     """Result of a takeover: the run, its state, the chosen journal, and the hosts that know the new epoch.
 
-    ``uninformed_reasons``: the other hosts, with reasons. ``retry_command``: the command that informs them too.
+    ``uninformed_reasons``: the other hosts, with reasons.
     ``withheld_checks``: the plan's local checks, which do not run here until the responder approves them.
     ``local_steps``: its steps for this machine, approved or not.
     """
@@ -56,7 +55,6 @@ class Takeover:
     choice: JournalChoice
     informed_hosts: tuple[str, ...]
     uninformed_reasons: Mapping[str, str]
-    retry_command: str
     withheld_checks: tuple[OwnCheck, ...] = ()
     local_steps: Sequence[OwnStep] = ()
 
@@ -76,7 +74,7 @@ def take_over(request: AdoptRequest, ssh: Ssh, connect: Connect) -> Takeover:
     run_targets = _find_all_run_hosts(run, copies | local_copy, request)
     with contextlib.closing(connect(run_targets, READ_ONLY_CLAIM)) as hosts:
         copies = host_copies.fetch_copies(hosts, {target.name: target.run_dir for target in run_targets})
-    choice = journal_choice.choose_journal(copies | local_copy, run_id, request)
+    choice = journal_choice.choose_journal(copies | local_copy, run_id)
     plan = _load_chosen_plan(run, choice, request)
     return _claim_run(_DiscoveredRun(run, choice, plan), copies, connect)
 
@@ -90,14 +88,10 @@ def take_over_by_plan(file_plan: Plan, ssh_settings: Mapping[str, str], run_id: 
     run = runs.Run(runs.state_dir() / "runs" / on_hosts.id)
     choice = on_hosts.choice
     if local_copy := _read_local_copy(run):
-        choice = journal_choice.choose_journal(
-            {**on_hosts.copies, **local_copy}, run.id, plan_runs.request_for(file_plan)
-        )
+        choice = journal_choice.choose_journal({**on_hosts.copies, **local_copy}, run.id)
     text = file_logins.text_with_logins(plan_runs.parse_run_plan(choice, file_plan), file_plan, run.id)
     plan, _ = planfile.read(text, file_plan.file, base=file_plan.directory)
-    takeover = _claim_run(_DiscoveredRun(run, choice, plan, file_plan), on_hosts.copies, connect)
-    retry_command = command(("runbook", "adopt", str(file_plan.file), "--run", run.id), as_options(ssh_settings))
-    return replace(takeover, retry_command=retry_command)
+    return _claim_run(_DiscoveredRun(run, choice, plan, file_plan), on_hosts.copies, connect)
 
 
 def _claim_run(discovered: _DiscoveredRun, copies: Mapping[str, HostCopy | str], connect: Connect) -> Takeover:
@@ -120,9 +114,6 @@ def _claim_run(discovered: _DiscoveredRun, copies: Mapping[str, HostCopy | str],
         for target in run_targets
         if target.name not in informed_hosts
     }
-    answering_target = next(
-        (target for target in run_targets if isinstance(copies.get(target.name), HostCopy)), run_targets[0]
-    )
     withheld_checks = tuple(local_checks.checks_on_this_machine(discovered.plan)) if history.unapproved_digest else ()
     return Takeover(
         run,
@@ -130,7 +121,6 @@ def _claim_run(discovered: _DiscoveredRun, copies: Mapping[str, HostCopy | str],
         choice,
         informed_hosts,
         uninformed_reasons,
-        adopt_command(answering_target.host, run.id),
         withheld_checks,
         local_checks.steps_on_this_machine(discovered.plan),
     )
@@ -143,7 +133,7 @@ def _find_all_run_hosts(run: runs.Run, copies: Mapping[str, HostCopy | str], req
     copies name the same hosts in the same way. A plan forged by one host could name that host several times.
     """
     try:
-        plan = _load_chosen_plan(run, journal_choice.choose_journal(copies, run.id, request), request)
+        plan = _load_chosen_plan(run, journal_choice.choose_journal(copies, run.id), request)
     except journal_choice.HostsContradict:
         plans = []
         for text in journal_choice.find_valid_plans(copies, run.id):
@@ -158,7 +148,7 @@ def _find_all_run_hosts(run: runs.Run, copies: Mapping[str, HostCopy | str], req
             reference="no-plan-on-hosts",
             facts="nothing was changed",
             meaning="these copies were altered, or a newer version of runbook wrote them",
-            next=(NextStep(f"{request.retry_command(run.id)} --host HOST", "HOST: another host of the run"),),
+            next=(host_copies.advise_another_host(run.id, "HOST: another host of the run"),),
         ) from error
     return _node_targets(run, plan)
 
@@ -225,7 +215,9 @@ def require_any_host_informed(takeover: Takeover) -> None:
             facts=f"no service was changed; plan and journal are in {takeover.run.path} now",
             meaning="another machine can still continue this run",
             next=(
-                NextStep(takeover.retry_command, "once the hosts answer and can write to their disks"),
+                RepeatCommand.changing(
+                    {"--run": takeover.run.id}, "once the hosts answer and can write to their disks"
+                ),
                 f"runbook status {takeover.run.id}",
             ),
         )

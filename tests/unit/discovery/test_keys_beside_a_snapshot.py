@@ -68,7 +68,7 @@ def read(folder: Path, files: dict[str, bytes], name: str = "etcd.db") -> Bundle
     for path, content in ({name: data()} | files).items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         (folder / path).write_bytes(content)
-    return read_backup(f"{folder.as_uri()}?name={name}", "runbook init").bundle
+    return read_backup(f"{folder.as_uri()}?name={name}").bundle
 
 
 class Machines:

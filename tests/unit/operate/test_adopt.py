@@ -73,7 +73,7 @@ def head(raw: bytes, lines: int) -> bytes:
 
 
 def choose(copies: Mapping[str, HostCopy | str], run: str) -> journal_choice.JournalChoice:
-    return journal_choice.choose_journal(copies, run, AdoptRequest())
+    return journal_choice.choose_journal(copies, run)
 
 
 def run_of(seen: Mapping[str, KnownRuns | HostFailure], run: str = "", *words: str) -> str:

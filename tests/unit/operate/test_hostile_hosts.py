@@ -227,9 +227,7 @@ def test_a_listing_without_end_is_judged_quickly() -> None:
 
     def judged() -> host_records.Evidence:
         hostile = host_copies._parse_host_copy({JOURNAL_FILE: raw}, words)
-        history = journal_choice.choose_journal(
-            {"m1": honest, "m2": honest, "m3": hostile}, RUN, AdoptRequest()
-        ).history
+        history = journal_choice.choose_journal({"m1": honest, "m2": honest, "m3": hostile}, RUN).history
         return host_records.gather_evidence({"m1": (), "m2": (), "m3": hostile.command_keys}, history, kubeadm.STEPS)
 
     assert not run_within_limits(judged).begun

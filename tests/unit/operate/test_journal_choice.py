@@ -18,7 +18,6 @@ from runbook.operate.adopt.host_copies import (
     NO_RUN_DIRECTORY,
     PLAN_FILE,
     SETTINGS_FILE,
-    AdoptRequest,
     EngineClaim,
     HostCopy,
 )
@@ -54,7 +53,7 @@ def copy(*lines: Line, **more: Any) -> HostCopy:
 
 
 def choose(**copies: HostCopy | str) -> JournalChoice:
-    return journal_choice.choose_journal(copies, "r", AdoptRequest(("h",)))
+    return journal_choice.choose_journal(copies, "r")
 
 
 def refusal(**copies: HostCopy | str) -> Halted:

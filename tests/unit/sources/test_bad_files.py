@@ -88,7 +88,7 @@ def undelete(file):
 
 
 def discover(file, *, for_triage):
-    named = snapshot_argument.parse_snapshot_argument(str(file), str, for_triage=for_triage)
+    named = snapshot_argument.parse_snapshot_argument(str(file), for_triage=for_triage)
     source = snapshot_argument.complete_snapshot(snapshot_argument.read_snapshot(named), (), for_triage=for_triage)
     return bool(source.url), source.damage
 

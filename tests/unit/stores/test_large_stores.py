@@ -72,7 +72,7 @@ def test_init_takes_a_bare_bucket_with_its_log(mock, monkeypatch):
     store.ship(store.put(NOW, 1), 0, NOW, 2)
     mock.files = store.files
     monkeypatch.setattr(stored_snapshot, "open_known_store", lambda *_: mock.open())
-    argument = snapshot_argument.parse_snapshot_argument("s3://bucket/p", str)
+    argument = snapshot_argument.parse_snapshot_argument("s3://bucket/p")
     assert snapshot_argument.read_snapshot(argument).url == "s3://bucket/p?latest"
 
 

@@ -88,7 +88,7 @@ def _under_sudo(monkeypatch):
 
 @pytest.mark.usefixtures("_under_sudo")
 def test_a_login_that_fails_under_sudo_is_tried_without():
-    error = failed_logins.no_host_read_error(unread("silent"), "runbook triage --host ops@cp1")
+    error = failed_logins.no_host_read_error(unread("silent"))
     words = shlex.split(invocation.command_to_type(error.next[0].command))
     assert ("sudo" in words, words[-3:]) == (False, ["triage", "--host", "ops@cp1"])
 
