@@ -11,14 +11,13 @@ from typing import Any
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.drill import level_data, programs
 from runbook.drill.record import DrillRecord, Json
 from runbook.drill.sandbox import Sandbox, sandbox
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import open_snapshot
+from tests.support.driver.in_process import invoke
 from tests.support.events import check_events
 from tests.support.patience import PATIENT
 from tests.support.snapshot_file import snapshot
@@ -54,7 +53,7 @@ class Drills:
         return file
 
     def type(self, *words: object, code: int = 0) -> str:
-        done = CliRunner().invoke(cli, list(map(str, words)), prog_name="runbook")
+        done = invoke(*words)
         assert done.exit_code == code, done.output
         return done.stdout
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from click.testing import CliRunner, Result
+from click.testing import Result
 
-from runbook.cli.main import cli
+from tests.support.driver.in_process import invoke
 
 
 def run_command(*words: object, code: int = 0) -> Result:
-    done = CliRunner().invoke(cli, ["snapshot", *map(str, words)], prog_name="runbook")
+    done = invoke("snapshot", *words)
     assert done.exit_code == code, done.output
     return done
 

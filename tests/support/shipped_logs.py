@@ -11,17 +11,17 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from click.testing import CliRunner, Result
+from click.testing import Result
 
 from runbook.backup.follow.chain import Chain
 from runbook.base.sshsig import load_key
-from runbook.cli.main import cli
 from runbook.members.followed.segment import Header
 from runbook.members.recovery.rebuild import open_database
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile.load import load
 from runbook.stores.sidecar import Sidecar, with_signature
 from tests.support.backup_plan import NODES
+from tests.support.driver.in_process import invoke
 from tests.support.store import IDENTITY, PUBLIC, REVISION, SAMPLE, FilledStore
 
 
@@ -70,7 +70,7 @@ class History:
         return report.base, next(note["data"]["end"] for note in report.notes if note["id"].endswith("followed"))
 
     def list(self, *words: object, code: int = 0) -> Result:
-        done = CliRunner().invoke(cli, ["snapshot", "list", *map(str, words)], prog_name="runbook")
+        done = invoke("snapshot", "list", *words)
         assert done.exit_code == code, done.output
         return done
 

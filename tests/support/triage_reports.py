@@ -3,15 +3,14 @@
 import json
 import re
 
-from click.testing import CliRunner
 from jsonschema import Draft202012Validator
 
 from runbook.base.layout import Screen
-from runbook.cli.main import cli
 from runbook.survey.cause import Cure, InspectionStep
 from runbook.triage.way import NextTriage
+from tests.support.driver.in_process import invoke
 
-SCHEMA = Draft202012Validator(json.loads(CliRunner().invoke(cli, ["schema", "triage"]).stdout))
+SCHEMA = Draft202012Validator(json.loads(invoke("schema", "triage").stdout))
 TERMINAL = Screen(80, 24)
 
 

@@ -1,7 +1,7 @@
 """The driver: it plays the person who types runbook's commands.
 
-`base.Driver` types a command, checks its exit code and its events, and reads the journal. A back end says where the
-command runs:
+`base.Driver` types a command, checks its exit code, its events and the commands that it prints, and reads the journal.
+A back end says where the command runs:
 
 | back end | the command runs | the hosts are |
 |---|---|---|

@@ -8,16 +8,28 @@ import shutil
 import subprocess
 import time
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 from runbook.runs.journal import Line, read
+from tests.support.driver.printed_commands import require_typable
 from tests.support.errors import next_steps
 from tests.support.events import check_events
 
 
 class TypedCommand(subprocess.CompletedProcess[str]):
-    """What a command printed, and its exit code."""
+    """What a command printed, and its exit code. Fails if it has printed a `runbook` command that cannot be typed.
+
+    ``output`` has both streams, in the order in which they were written if that is known.
+    """
+
+    def __init__(self, args: Sequence[str | Path], returncode: int, stdout: str, stderr: str, output: str = "") -> None:
+        super().__init__(args, returncode, stdout, stderr)
+        self.exit_code = returncode
+        self.output = output or stderr + stdout
+        require_typable(stdout)
+        require_typable(stderr)
 
     @property
     def next(self) -> list[str]:

@@ -18,7 +18,7 @@ from tests.support.driver.base import Driver, TypedCommand
 def invoke(*args: str | Path, env: Mapping[str, str] | None = None) -> TypedCommand:
     """Run ``runbook ARGS``, with these additional variables."""
     done = CliRunner().invoke(cli, list(map(str, args)), prog_name="runbook", env=env)
-    return TypedCommand(args, done.exit_code, done.stdout, done.stderr)
+    return TypedCommand(args, done.exit_code, done.stdout, done.stderr, done.output)
 
 
 def pretend_typed(*args: str | Path) -> None:

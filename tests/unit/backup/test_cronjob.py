@@ -8,13 +8,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 
 from runbook import __version__
 from runbook.backup.schedule.cronjob import plan_for_pod
 from runbook.backup.schedule.render import render
 from runbook.base.errors import UsageError
-from runbook.cli.main import cli
 from runbook.cli.snapshot.schedule import SHARED_CREDENTIALS_WARNING
 from runbook.model.backup_plan import Backup
 from runbook.planfile.load import load_backup, read_backup
@@ -28,6 +26,7 @@ from tests.support.backup_plan import (
     make_backup_plan,
     schema_violations,
 )
+from tests.support.driver.in_process import invoke
 from tests.support.golden import golden
 
 FILE = {"url": "file:///mnt/backups"}
@@ -154,7 +153,7 @@ def test_only_saving_sees_the_certificates_and_only_pushing_the_credentials(tmp_
 
 def test_the_printed_command_puts_the_signing_key_where_the_pods_plan_reads_it(tmp_path: Path) -> None:
     backup = make_backup_plan(tmp_path, sign="a signing.key")
-    printed = CliRunner().invoke(cli, ["snapshot", "schedule", str(backup.file)]).stderr
+    printed = invoke("snapshot", "schedule", str(backup.file)).stderr
     (command,) = (line for line in printed.splitlines() if "create secret" in line)
     *_, secret, option = shlex.split(command)
     _, entry, file = option.split("=")
@@ -347,7 +346,7 @@ def test_shared_credentials_are_warned_of(store: Json | None, more: list[str], t
     """The job saves and prunes with the same credentials; in a directory there are none, and rules use none."""
     spec: dict[str, Any] = {"store": store} if store else {}
     file = make_backup_plan(tmp_path, **spec).file
-    done = CliRunner().invoke(cli, ["snapshot", "schedule", str(file), *more])
+    done = invoke("snapshot", "schedule", str(file), *more)
     assert done.exit_code == 0, done.output
     assert (SHARED_CREDENTIALS_WARNING in done.stderr) is (store is not FILE and "rules" not in more)
     assert SHARED_CREDENTIALS_WARNING not in done.stdout

@@ -10,13 +10,11 @@ import shutil
 from datetime import UTC, datetime, timedelta
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.backup.arguments import StoreArgument
 from runbook.backup.listing import list_store
 from runbook.base.errors import RunbookError, Unavailable, Unverified
 from runbook.base.text import rfc3339
-from runbook.cli.main import cli
 from runbook.cluster.identity import Identity
 from runbook.drill.evidence.last_drill import find_last_drill
 from runbook.drill.evidence.statement import build_statement
@@ -26,6 +24,7 @@ from runbook.model.plan import StoreLocation
 from runbook.sources.opening import held_copy
 from tests.support.backup_plan import make_backup_plan
 from tests.support.drills import DATA
+from tests.support.driver.in_process import invoke
 from tests.support.memory_store import MemoryStore
 from tests.support.mock_store import running_mock_store
 from tests.support.shipped_logs import History
@@ -250,7 +249,7 @@ def assert_push_succeeds(history, data, hours):
     file = history.home / "etcd.db"
     file.write_bytes(data)
     os.utime(file, (0, history.ago(hours).timestamp()))
-    done = CliRunner().invoke(cli, ["snapshot", "push", str(file), history.shelf.url, "--name=prod"])
+    done = invoke("snapshot", "push", str(file), history.shelf.url, "--name=prod")
     assert done.exit_code == 0, done.output
 
 

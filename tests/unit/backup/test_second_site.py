@@ -8,15 +8,14 @@ import time
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.backup.pruning import Pruner
-from runbook.cli.main import cli
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile.load import load
 from runbook.stores import hold
 from runbook.stores.files import LocalStore
 from tests.support.backup_plan import make_backup_plan
+from tests.support.driver.in_process import invoke
 from tests.support.following import FollowedStore
 from tests.support.members import cluster
 from tests.support.mock_store import running_mock_store
@@ -173,7 +172,7 @@ def test_the_documented_commands_bring_back_a_store_that_was_overwritten_twice(h
         re.findall(r"snapshot verify \S+\?([a-z=]+)", page_text("reference/stores.md").partition("rclone")[2])
     )
     verify = ["snapshot", "verify", f"{recovered}?{query}", "--identity-file", str(history.home / "age")]
-    assert CliRunner().invoke(cli, verify).exit_code == 0
+    assert invoke(*verify).exit_code == 0
     assert (source.replace(recovered, history.shelf.path.as_uri()), reaches) == expected
 
 

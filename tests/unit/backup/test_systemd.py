@@ -11,16 +11,15 @@ from itertools import islice
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.backup.schedule import unit_files
 from runbook.backup.schedule.render import render
 from runbook.base.errors import UsageError
-from runbook.cli.snapshot.schedule import schedule
 from runbook.model.cron import parse_cron
 from runbook.planfile.load import load_drill
 from runbook.view.units import quote_word, to_calendar_lines
 from tests.support.backup_plan import S3, Json, make_backup_plan, units
+from tests.support.driver.in_process import invoke
 
 needs_systemd = pytest.mark.skipif(
     shutil.which("systemd-analyze") is None, reason="systemd-analyze, which judges units, is not here"
@@ -154,7 +153,7 @@ def test_the_service_starts_the_one_file_and_not_what_it_unpacked(
     monkeypatch.setattr("sys.prefix", str(tmp_path))
     monkeypatch.setattr("sys.argv", [str(tmp_path / "bin/runbook")])
     monkeypatch.setenv("PEX", f"/opt/{name}")
-    typed = CliRunner().invoke(schedule, [str(make_backup_plan(tmp_path).file), "--systemd"])
+    typed = invoke("snapshot", "schedule", str(make_backup_plan(tmp_path).file), "--systemd")
     assert f"\nExecStart=/opt/{name} snapshot save" in typed.stdout
 
 

@@ -13,10 +13,8 @@ from collections.abc import Callable, Generator
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.base.errors import LABELS
-from runbook.cli.main import cli
 from runbook.guidance import explanation, foreign_lock, host_facts, next_steps, preconditions, run_commands
 from runbook.model.check_ids import LOCAL_FILES_TITLE
 from runbook.model.finding import Finding, Severity
@@ -28,6 +26,7 @@ from runbook.runs import directory as runs
 from runbook.runs.signing import INTEGRITY_FIELDS, SigningKey
 from tests.support.driver.base import TypedCommand
 from tests.support.driver.fake import FakeDriver
+from tests.support.driver.in_process import invoke
 from tests.support.errors import next_steps as next_commands
 from tests.support.fake.hosts import FaultInjector
 from tests.support.golden import golden
@@ -577,7 +576,7 @@ def test_a_second_ctrl_c_during_the_error_message_exits_with_130(responder: Fake
 
     everywhere(responder.patch, "runbook.operate.planning.run_inputs.offline_inputs", interrupt)
     responder.patch.setattr("runbook.cli.errors.colourise", interrupt)
-    assert CliRunner().invoke(cli, ["run", str(responder.plan_path), "--yes"]).exit_code == 130
+    assert invoke("run", str(responder.plan_path), "--yes").exit_code == 130
 
 
 # Part-way.

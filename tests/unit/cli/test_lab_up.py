@@ -1,10 +1,9 @@
 """`runbook lab up` where no lab can run."""
 
 import pytest
-from click.testing import CliRunner
 
-from runbook.cli.lab import lab
 from runbook.lab import toolchain
+from tests.support.driver.in_process import invoke
 from tests.support.golden import golden
 
 
@@ -13,7 +12,7 @@ def test_it_is_refused_before_any_download(system, user, monkeypatch):
     monkeypatch.setattr("platform.system", lambda: system)
     monkeypatch.setattr("os.geteuid", lambda: user)
     monkeypatch.setattr(toolchain, "ensure", lambda *_: pytest.fail("the lab's programs were fetched"))
-    result = CliRunner().invoke(lab, ["up"])
+    result = invoke("lab", "up")
     assert result.exit_code == 2
     golden(result.stderr)
 
@@ -27,7 +26,7 @@ def test_the_root_of_a_container_is_told_the_cause_and_the_demo(lacks, is_mapped
     monkeypatch.setattr("runbook.lab.privileges.lacking", lambda *_: lacks)
     monkeypatch.setattr("runbook.lab.privileges.in_user_namespace", lambda: is_mapped)
     monkeypatch.setattr(toolchain, "ensure", lambda *_: pytest.fail("the lab's programs were fetched"))
-    result = CliRunner().invoke(lab, ["up"])
+    result = invoke("lab", "up")
     assert result.exit_code == 2
     assert cause in result.stderr
     assert "`runbook demo`" in result.stderr

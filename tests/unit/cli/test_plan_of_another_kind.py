@@ -9,9 +9,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
+from tests.support.driver.in_process import invoke
 from tests.support.golden import golden
 
 NODES = [{"name": "m1", "host": "cp1.invalid", "peerURLs": ["https://127.0.0.1:2380"]}]
@@ -29,7 +28,7 @@ def plans(tmp_path, monkeypatch):
     for file, (kind, spec) in PLANS.items():
         plan = {"apiVersion": "runbook/v1", "kind": kind, "metadata": {"name": "prod"}, "spec": spec}
         Path(file).write_text(yaml.safe_dump(plan))
-    assert CliRunner().invoke(cli, ["validate", *PLANS]).exit_code == 0
+    assert invoke("validate", *PLANS).exit_code == 0
 
 
 @pytest.mark.parametrize(
@@ -47,7 +46,7 @@ def plans(tmp_path, monkeypatch):
     ],
 )
 def test_the_advice_names_what_the_command_takes(typed, kinds):
-    result = CliRunner().invoke(cli, [*shlex.split(typed), "--output", "json"])
+    result = invoke(*shlex.split(typed), "--output", "json")
     error = json.loads(result.stdout.splitlines()[-1])
     assert (result.exit_code, error["reference"]) == (2, "plan-invalid")
     assert "runbook validate" not in result.output
@@ -55,4 +54,4 @@ def test_the_advice_names_what_the_command_takes(typed, kinds):
 
 
 def test_a_backup_plan_leads_to_the_restore_plan_for_its_store():
-    golden(CliRunner().invoke(cli, ["triage", "backup.yaml"]).output)
+    golden(invoke("triage", "backup.yaml").output)

@@ -9,6 +9,7 @@ import pytest
 
 from runbook.base.errors import RepeatCommand
 from runbook.base.pasting import format_command
+from tests.support.driver.base import TypedCommand
 from tests.support.driver.in_process import pretend_typed
 
 
@@ -53,3 +54,22 @@ def test_every_value_of_a_printed_command_is_quoted() -> None:
     assert remote == "ls -ld '/my backups' -n 'a b' --all -l x -l y"
     assert shlex.split(format_command(t"ssh cp1 {remote}")) == ["ssh", "cp1", remote]
     assert format_command(t"sudo {remote:shell} {''}") == f"sudo {remote} ''"
+
+
+@pytest.mark.parametrize(
+    "output",
+    [
+        "Type next:\n  runbook resum r1\n",
+        "Type next:\n  runbook run\n",
+        "Type next:\n  runbook run my plan.yaml\n",
+        "Type next:\n  runbook finish r1 --without m3\n",
+        "Next:\n  runbook resume --pause-at never\n",
+        "Next:\n  runbook resume --plan a --plan b\n",
+        "Next:\n  runbook snapshot verify s3://bucket?latest\n",
+        '{"event": "result", "next": ["runbook rollback r1 --above"]}',
+        "To close the run, type `runbook finish\n  --acept`.",
+    ],
+)
+def test_the_driver_notices_a_printed_command_that_cannot_be_typed(output) -> None:
+    with pytest.raises(AssertionError, match="cannot be typed"):
+        TypedCommand((), 0, output, "")

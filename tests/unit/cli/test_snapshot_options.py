@@ -6,12 +6,11 @@ import gzip
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.model.plan import StoreLocation
 from runbook.stores.base import StoreEntry, StoreTrouble
 from runbook.stores.files import LocalStore
+from tests.support.driver.in_process import invoke
 from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.patching import everywhere
@@ -50,7 +49,7 @@ def test_the_advised_command_keeps_the_endpoint_and_region_of_the_store(
     monkeypatch.chdir(tmp_path)
     everywhere(monkeypatch, "runbook.backup.arguments.open_store", opened)
     options = ["--endpoint", "https://minio.internal:9000", "--region", "eu"]
-    done = CliRunner().invoke(cli, ["snapshot", *words, *options])
+    done = invoke("snapshot", *words, *options)
     (typed,) = next_steps(done.stderr)
     assert typed.command == f"runbook snapshot list s3://bucket/x {' '.join(options)}"
 
@@ -64,6 +63,6 @@ def test_a_snapshot_of_another_tool(packed: bool, tmp_path: Path, monkeypatch: p
     (tmp_path / "store/etcd-snapshot-m1-1719006129").write_bytes(gzip.compress(data) if packed else data)
     monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path))
     everywhere(monkeypatch, "runbook.backup.arguments.open_store", lambda *_: LocalStore(tmp_path / "store"))
-    done = CliRunner().invoke(cli, ["snapshot", "verify", "s3://bucket/rke2/etcd-snapshot-m1-1719006129"])
+    done = invoke("snapshot", "verify", "s3://bucket/rke2/etcd-snapshot-m1-1719006129")
     assert done.exit_code == 0, done.output
     golden(done.stdout)

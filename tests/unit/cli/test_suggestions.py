@@ -6,12 +6,11 @@ import re
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.base.suggestions import closest_word
-from runbook.cli.main import cli
 from runbook.planfile import load as planfile
 from tests.support.driver.fake import PLAN
+from tests.support.driver.in_process import invoke
 
 
 @pytest.mark.parametrize(
@@ -62,13 +61,13 @@ def test_the_closest_known_word_is_suggested_for_a_typo(typed: str, known: str) 
     ],
 )
 def test_an_unknown_command_suggests_the_intended_command(typed: str, meant: list[str]) -> None:
-    result = CliRunner().invoke(cli, [typed], prog_name="runbook")
+    result = invoke(typed)
     assert (result.exit_code, re.findall("`runbook (.*)`", result.stderr)) == (2, meant)
 
 
 @pytest.mark.parametrize("typed", ["--keep-writes", "--no-discard-writes", "--discard-write", "--discard"])
 def test_a_mistyped_option_never_suggests_its_opposite(typed: str) -> None:
-    result = CliRunner().invoke(cli, ["rollback", typed], prog_name="runbook")
+    result = invoke("rollback", typed)
     assert ("--discard-writes" in result.stderr) == typed.startswith("--discard")
 
 

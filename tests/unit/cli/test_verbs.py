@@ -10,13 +10,13 @@ from pathlib import Path
 
 import click
 import pytest
-from click.testing import CliRunner
 
 from benchmarks import startup
 from runbook.cli.lazy_group import LazyGroup
 from runbook.cli.main import cli
 from runbook.model import check_ids
 from runbook.procedures.registry import known_checks
+from tests.support.driver.in_process import invoke
 
 VERBS = cli.list_commands(click.Context(cli))
 
@@ -108,7 +108,7 @@ def test_each_check_id_that_the_readers_look_for_is_that_of_a_check() -> None:
 
 
 def test_help_has_each_verb_once() -> None:
-    listed = CliRunner().invoke(cli, ["--help"]).output.partition("Options:")[0].splitlines()
+    listed = invoke("--help").output.partition("Options:")[0].splitlines()
     assert not any("Exit codes" in line for line in listed)
     named = [line.split()[0] for line in listed if line.startswith("  ") and line.split()[0] in VERBS]
     assert sorted(named) == sorted(VERBS)
@@ -124,6 +124,6 @@ def test_help_has_each_verb_once() -> None:
     ],
 )
 def test_an_unknown_verb_is_answered_with_the_one_that_was_meant(typed: str, meant: str) -> None:
-    done = CliRunner().invoke(cli, [typed])
+    done = invoke(typed)
     assert done.exit_code == 2
     assert f"`{cli.name} {meant}`" in done.output.replace("runbook", str(cli.name))

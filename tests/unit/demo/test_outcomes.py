@@ -6,12 +6,11 @@ import json
 from types import SimpleNamespace
 
 import pytest
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.demo.desk import DemoFailed
 from runbook.demo.narrator import Narrator
 from runbook.demo.story import PREFIX, Story
+from tests.support.driver.in_process import invoke
 
 RIGHT = {"orders": "MTc=", "prices": "Mw=="}
 
@@ -38,7 +37,7 @@ def test_the_demo_fails_if_one_member_has_wrong_data(values, revision):
 @pytest.mark.slow
 def test_without_linux_it_gives_the_offline_tour_and_ends_with_the_reason(monkeypatch):
     monkeypatch.setattr("platform.system", lambda: "Darwin")
-    result = CliRunner().invoke(cli, ["demo"])
+    result = invoke("demo")
     lines = result.stdout.splitlines()
     assert result.exit_code == 0, result.output
     assert len(lines) <= 116

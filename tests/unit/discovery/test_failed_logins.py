@@ -5,9 +5,7 @@ import json
 import shlex
 
 import pytest
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.discovery import failed_logins
 from runbook.hosts.remote_command import unanswered_result
 from runbook.model.plan import Node
@@ -15,6 +13,7 @@ from runbook.model.step import Result
 from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.survey.facts import HostFacts
 from tests.support.discovered_hosts import setup_of
+from tests.support.driver.in_process import invoke
 
 DEAD = unanswered_result(HostFailure("no route"))
 ANSWERS = (
@@ -54,5 +53,5 @@ def test_an_unknown_key_leads_to_the_command_as_it_was_typed(typed, tmp_path, mo
     monkeypatch.setattr("runbook.discovery.init.connect", lambda *_: io.StringIO())
     monkeypatch.setattr("runbook.discovery.surveying.survey", lambda _, places: (first(places[0], unknown[0]),))
     typed += " --host cp1 --output json"
-    error = json.loads(CliRunner().invoke(cli, shlex.split(typed)).stdout)
+    error = json.loads(invoke(*shlex.split(typed)).stdout)
     assert (error["reference"], error["next"][0]) == ("host-key-unknown", f"runbook {typed}")

@@ -16,10 +16,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
 from runbook.base.waits import WAITS
-from runbook.cli.main import cli
 from runbook.discovery.init import InitRequest, ask_hosts
 from runbook.discovery.plan_writer import render
 from runbook.model.plan import Ssh, StoreLocation
@@ -30,6 +28,7 @@ from tests.support.cron_backups import write
 from tests.support.discovered_hosts import Machines, cluster, report_backup, report_stray_manifest
 from tests.support.driver import discovery
 from tests.support.driver.discovery import ALL, DiscoveryDriver
+from tests.support.driver.in_process import invoke
 from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB
@@ -81,7 +80,7 @@ def test_an_editor_finds_the_schema(responder: DiscoveryDriver) -> None:
     modeline, advice = text.splitlines()[:2]
     command, _, file = advice.partition(": runbook ")[2].partition(" > ")
     assert modeline == f"# yaml-language-server: $schema=./{file}"
-    schema = CliRunner().invoke(cli, command.split()).stdout
+    schema = invoke(*command.split()).stdout
     assert json.loads(schema)["properties"]["kind"]["const"] == "EtcdRestore"
 
 
@@ -109,7 +108,7 @@ def test_tools_for_the_hosts(responder: DiscoveryDriver) -> None:
 
 
 def test_the_usual_known_hosts_need_not_be_named(responder: DiscoveryDriver) -> None:
-    done = CliRunner().invoke(cli, ["init", *ALL, "--snapshot", "etcd.db"])
+    done = invoke("init", *ALL, "--snapshot", "etcd.db")
     assert done.exit_code == 0, done.output
     plan, _ = planfile.read(done.stdout.encode(), Path("plan.yaml"))
     assert {node.ssh.known_hosts_file for node in plan.nodes} == {Path("~/.ssh/known_hosts").expanduser()}
@@ -255,8 +254,8 @@ def test_without_a_snapshot_the_placeholder_is_valid_and_told(responder: Discove
     responder.machines[1].backups = report_backup(path="/opt/backup/etcd.db")
     done = responder.init(*ALL, "-o", "plan.yaml")
     assert "host://m2/opt/backup/etcd.db" in done.stderr
-    assert CliRunner().invoke(cli, ["validate", "plan.yaml"]).exit_code == 0
-    shown = CliRunner().invoke(cli, ["preview", "plan.yaml"])
+    assert invoke("validate", "plan.yaml").exit_code == 0
+    shown = invoke("preview", "plan.yaml")
     golden(*(line for line in shown.output.splitlines() if "name-the-snapshot-here.db" in line))
 
 
@@ -537,7 +536,7 @@ def test_bad_usage(responder: DiscoveryDriver, args: list[str], monkeypatch: pyt
     (responder.home / "key.pub").write_text("ssh-ed25519 AAAA ann")
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     files = [] if "--identity-file" in args else ["--identity-file", str(responder.key)]
-    done = CliRunner().invoke(cli, ["init", *args, *files])
+    done = invoke("init", *args, *files)
     assert done.exit_code == 2, done.output
     golden(done.stderr.partition("\nReference:")[0])
 
@@ -600,7 +599,7 @@ def test_bad_usage_ends_with_what_it_means_and_what_to_type(
 ) -> None:
     files = [] if "--identity-file" in args else ["--identity-file", str(responder.key)]
     words = [w.replace("{home}", str(responder.home)) for w in args]
-    told = CliRunner().invoke(cli, ["init", *words, *files]).stderr
+    told = invoke("init", *words, *files).stderr
     golden(told.partition("Type next:")[0])
     typed = next_steps(told)[0].command
     assert typed == next_.format(home=responder.home, all=" ".join(ALL))

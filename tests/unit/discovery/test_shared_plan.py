@@ -5,11 +5,10 @@ from pathlib import Path
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.planfile import load as planfile
 from tests.support.driver.discovery import ALL, DiscoveryDriver
+from tests.support.driver.in_process import invoke
 
 ENDPOINT = "http://127.0.0.1:9"
 
@@ -25,7 +24,7 @@ def write_backup_plan(responder, *words, hosts=ALL):
 
 
 def run_init(*words):
-    return CliRunner().invoke(cli, ["init", "--snapshot", "backup.yaml", "-o", "restore.yaml", *words])
+    return invoke("init", "--snapshot", "backup.yaml", "-o", "restore.yaml", *words)
 
 
 def test_the_restore_plan_has_the_name_hosts_and_store_of_the_backup_plan(responder):

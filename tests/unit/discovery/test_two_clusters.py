@@ -6,13 +6,12 @@ from pathlib import Path
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.cluster import certificates
 from runbook.stores.cluster_names import distinct_name
 from runbook.view import units
 from tests.support.driver.discovery import ALL, DiscoveryDriver
+from tests.support.driver.in_process import invoke
 from tests.support.healthy_cluster import certificate
 from tests.support.objects import run_for_json
 from tests.support.store import FilledStore
@@ -40,7 +39,7 @@ def name(responder, *words):
 
 
 def code(*words):
-    return CliRunner().invoke(cli, words).exit_code
+    return invoke(*words).exit_code
 
 
 def test_a_backup_plans_name_is_distinct_and_stable(responder):

@@ -17,9 +17,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.drill import level_data
 from runbook.drill.metrics import METRICS
 from runbook.drill.sandbox import PREFIX, sandbox
@@ -27,6 +25,7 @@ from runbook.lab.guest.jsonhttp import Client
 from tests.support import cron_backups, k3s
 from tests.support.drill_tools import tools
 from tests.support.drills import DATA, Drills, source
+from tests.support.driver.in_process import invoke
 from tests.support.mounts import unmounted_here
 from tests.support.patience import eventually
 from tests.support.series import EVERY
@@ -234,7 +233,7 @@ def test_evidence_that_a_disk_will_hide_gets_a_warning(drills: Drills, monkeypat
     drills.put(b"")
     (disk := drills.home / "disk").mkdir()
     unmounted_here(monkeypatch, drills.home, disk)
-    done = CliRunner().invoke(cli, ["drill", str(drills.plan(evidence={"url": disk.as_uri()}))])
+    done = invoke("drill", str(drills.plan(evidence={"url": disk.as_uri()})))
     assert done.exit_code == 3
     assert len(list(disk.glob("*.drill.json"))) == 1
     assert f"{disk} is in /etc/fstab, but is not mounted" in done.stderr

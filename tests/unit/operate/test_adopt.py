@@ -13,10 +13,8 @@ from pathlib import Path
 
 import click.testing
 import pytest
-from click.testing import CliRunner
 
 from runbook.base.errors import Halted, UsageError
-from runbook.cli.main import cli
 from runbook.hosts import host_argument, host_keys, small_files
 from runbook.hosts.address import Address
 from runbook.hosts.route import Hop
@@ -41,6 +39,7 @@ from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL_FILE
 from tests.support import adoption
 from tests.support.adoption import HOSTS, RUN, YAML, AdoptionScene, DirectoryHosts, journal_up_to
+from tests.support.driver.in_process import invoke
 from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
@@ -512,7 +511,7 @@ def test_the_tie_message_logs_in_as_the_plan_does(place: AdoptionScene, monkeypa
 @pytest.fixture
 def typed(place: AdoptionScene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
     def type_(*words: str) -> click.testing.Result:
-        return CliRunner().invoke(cli, ["adopt", *words], prog_name="runbook")
+        return invoke("adopt", *words)
 
     everywhere(monkeypatch, "runbook.hosts.parallel.connect", place.connect)
     return type_

@@ -12,11 +12,9 @@ from pathlib import Path
 import click.testing
 import pytest
 import yaml
-from click.testing import CliRunner
 
 from runbook.base.errors import UsageError
 from runbook.checks.verify.workloads import HeldBack, OwnChecks
-from runbook.cli.main import cli
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.model.check import plan_hosts
 from runbook.model.plan import Plan, Ssh
@@ -29,6 +27,7 @@ from runbook.runs import local_checks
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL_FILE
 from tests.support.adoption import HOSTS, RUN, AdoptionScene, journal_up_to, place
+from tests.support.driver.in_process import invoke
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow
@@ -221,7 +220,7 @@ def test_an_edited_copy_of_the_settings_is_not_used(place: AdoptionScene) -> Non
 @pytest.fixture
 def typed(place: AdoptionScene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
     everywhere(monkeypatch, "runbook.hosts.parallel.connect", place.connect)
-    return lambda *words: CliRunner().invoke(cli, words, prog_name="runbook")
+    return lambda *words: invoke(*words)
 
 
 def test_adopt_and_status_show_the_local_checks_and_how_to_approve_them(

@@ -9,15 +9,14 @@ from typing import Any
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.model.plan_digest import plan_digest
 from runbook.model.webhook import EVENTS, Fault, SecretFrom, Webhook
 from runbook.planfile.load import validate
 from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.problems import PlanErrors
 from runbook.planfile.webhooks import UnusableSecret, read_webhook_secrets, read_webhook_url
+from tests.support.driver.in_process import invoke
 from tests.support.golden import golden
 from tests.support.loaded_plans import plan, with_spec
 
@@ -133,7 +132,7 @@ def test_validate_warns_of_a_missing_url_and_refuses_http(tmp_path: Path, monkey
     line, column = next((i, t.index("env:")) for i, t in enumerate(one().splitlines(), 1) if "env: HOOK" in t)
 
     def typed(code: int, kind: str) -> list[dict[str, Any]]:
-        done = CliRunner().invoke(cli, ["validate", str(file), "--output", "json"])
+        done = invoke("validate", str(file), "--output", "json")
         assert done.exit_code == code
         assert SECRET not in done.output
         found: list[dict[str, Any]] = json.loads(done.stdout)[kind]

@@ -13,11 +13,8 @@ from functools import cache, partial
 from pathlib import Path
 from unittest import mock
 
-from click.testing import CliRunner
-
 from runbook.base import age_keys
 from runbook.base.errors import Refused
-from runbook.cli.main import cli
 from runbook.discovery import init, stored_snapshot
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.model.plan import Ssh
@@ -38,6 +35,7 @@ from runbook.triage.run import replay
 from runbook.triage.search import CopySearch
 from runbook.triage.ways.restoring import find_source
 from tests.support import local_copies
+from tests.support.driver.in_process import invoke
 from tests.unit.scattered import dry_run
 from tests.unit.scattered.generator import DATA, NAMED, Placed, Scene
 from tests.unit.scattered.judge import Judgement
@@ -84,7 +82,7 @@ class Triage:
                     answer = replace(answer, refusal=error.message)
             if scene.given == NAMED:
                 age = f"{max_age + time.time() - self.pool.now:.0f}s"
-                done = CliRunner().invoke(cli, ["snapshot", "list", str(self.home / NAMED), "--max-age", age])
+                done = invoke("snapshot", "list", str(self.home / NAMED), "--max-age", age)
                 assert done.exit_code != 1, done.output
                 answer = replace(
                     answer, max_age_code=done.exit_code, latest=dry_run.choose_latest(self.home, self.home / NAMED)

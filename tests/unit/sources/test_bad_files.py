@@ -13,12 +13,10 @@ from typing import NamedTuple
 from unittest.mock import MagicMock, Mock
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.backup import save
 from runbook.backup.suspicion import Baseline
 from runbook.base.errors import Refused
-from runbook.cli.main import cli
 from runbook.discovery import snapshot_argument
 from runbook.drill import snapshot as drill_snapshot
 from runbook.drill.record import DrillRecord
@@ -35,6 +33,7 @@ from runbook.sources.opening.opener import open_snapshot
 from runbook.stores import catalogue
 from runbook.stores.files import LocalStore
 from tests.support import cluster_data
+from tests.support.driver.in_process import invoke
 from tests.support.healthy_cluster import PLAN, findings
 from tests.support.snapshot_file import keyspace, snapshot
 
@@ -74,7 +73,7 @@ BAD = {
 
 def require_verdict(*words):
     """Type a command that must accept or refuse the file. Return whether it has accepted the file, and its output."""
-    done = CliRunner().invoke(cli, [*map(str, words), "--output=json"], prog_name="runbook")
+    done = invoke(*words, "--output=json")
     assert done.exit_code in (0, 3), done.output
     found_nothing = done.exit_code and json.loads(done.stdout.splitlines()[-1])["reference"] == "object-not-found"
     return done.exit_code == 0 or found_nothing, done.output

@@ -4,14 +4,13 @@ import shlex
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.discovery.plan_writer import store_settings
 from runbook.model.plan import StoreLocation
 from runbook.planfile.backup import build_store_location, store_as_plan_values
 from runbook.stores.base import StoreTrouble
 from runbook.stores.objects import ObjectStorage
+from tests.support.driver.in_process import invoke
 from tests.support.mock_store import running_mock_store
 
 
@@ -51,14 +50,14 @@ def find_addresses(mock):
 )
 def test_a_plan_says_where_the_bucket_is_named(mock, tmp_path, kind, addressing, address):
     plan = write_plan(tmp_path / "p.yaml", kind, "s3://bucket/p", {"endpoint": mock.endpoint, "addressing": addressing})
-    done = CliRunner().invoke(cli, ["snapshot", "list", plan])
+    done = invoke("snapshot", "list", plan)
     assert done.exit_code == 0, done.output
     assert find_addresses(mock) == {address}
 
 
 def test_a_printed_command_keeps_the_addressing(mock):
     store = ObjectStorage(StoreLocation("s3://bucket/p", mock.endpoint, addressing="host"))
-    done = CliRunner().invoke(cli, shlex.split(store.command_line("list"))[1:])
+    done = invoke(*shlex.split(store.command_line("list"))[1:])
     assert done.exit_code == 0, done.output
     assert find_addresses(mock) == {("bucket.localhost", "")}
 
@@ -83,6 +82,6 @@ def test_an_ip_address_cannot_have_the_bucket_in_it(mock):
 @pytest.mark.parametrize("kind", ["EtcdBackup", "EtcdRestore"])
 def test_only_s3_takes_the_setting(tmp_path, kind):
     plan = write_plan(tmp_path / "p.yaml", kind, "gs://bucket/p", {"addressing": "host"})
-    done = CliRunner().invoke(cli, ["validate", plan])
+    done = invoke("validate", plan)
     assert done.exit_code == 2
     assert "addressing is only for s3://" in done.output

@@ -12,13 +12,11 @@ from pathlib import Path
 
 import pyrage
 import pytest
-from click.testing import CliRunner
 
 from runbook.backup import pruning
 from runbook.backup.arguments import SnapshotRequest, StoreArgument
 from runbook.backup.listing import list_store
 from runbook.backup.verify import verify
-from runbook.cli.main import cli
 from runbook.etcd_files.format import content
 from runbook.model.bundle import File
 from runbook.model.plan import StoreLocation
@@ -30,6 +28,7 @@ from runbook.stores.sidecar import Sidecar, StoredBundle, signed_payload
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from runbook.supervisors.kubeadm import fit
 from runbook.supervisors.kubeadm.stored_bundle import read_completed
+from tests.support.driver.in_process import invoke
 from tests.support.store import IDENTITY, NOW, PUBLIC
 from tests.support.stored_bundles import DATA, OTHERS, OURS, TOP, bundle, keys
 
@@ -192,7 +191,7 @@ def test_verify_fails_for_a_damaged_bundle_each_time(store: LocalStore, tmp_path
     (tmp_path / "key").write_text(str(IDENTITY))
     words = ["snapshot", "verify", f"{store.url}?latest=verified", f"--identity-file={tmp_path}/key", "--output=json"]
     for _ in range(2):
-        done = CliRunner().invoke(cli, words)
+        done = invoke(*words)
         assert done.exit_code == 3
         assert json.loads(done.stdout)["reference"] == "bundle-damaged"
 

@@ -10,15 +10,14 @@ import os
 import tempfile
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.base import scratch
 from runbook.base.waits import WAITS
-from runbook.cli.finish import finish
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery.disks import HostDisk
 from runbook.stores.copying import boot_key, progress, shared_copy, wire
 from runbook.stores.copying.host_files import LocalParts
+from tests.support.driver.in_process import invoke
 from tests.support.shell_host import EQUIPMENT, ShellHost, target
 
 pytestmark = pytest.mark.slow
@@ -190,14 +189,14 @@ def test_finish_removes_the_hosts_copies_without_a_run_but_not_a_runs_own_file(h
     assert shared_copy.keep_whole("moment", "7", b"about", host.file)
     shared_copy.hold("moment", "7", "a-run")
     assert shared_copy.keep_whole("moment", "7", b"newer", host.file)
-    CliRunner().invoke(finish, ["--yes"])
+    invoke("finish", "--yes")
     (directory,) = shared_copy.copies_directory().iterdir()
     assert not any(DATA[:64] in path.read_bytes() or path.stat().st_mode & 0o077 for path in directory.iterdir())
     assert b"".join(shared_copy.read_whole("moment", "a-run")) == b"about" + host.file.read_bytes()
     assert not shared_copy.keep_whole("moment", "7", b"fails", host.file.parent)
     shared_copy.release("a-run")
     assert next(shared_copy.read_whole("moment", "7")) == b"newer"
-    CliRunner().invoke(finish, ["--yes"])
+    invoke("finish", "--yes")
     assert not shared_copy.copies_directory().exists()
 
 

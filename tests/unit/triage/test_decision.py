@@ -8,11 +8,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
-from runbook.cli.triage import triage
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.members.recovery.history import LogEvent
 from runbook.survey.cause import Cure
@@ -24,6 +22,7 @@ from runbook.triage.decision import RESTORES
 from runbook.triage.report import TriageReport
 from runbook.triage.way import LostWrites
 from runbook.triage.ways.investigate import list_investigation_steps
+from tests.support.driver.in_process import invoke
 from tests.support.golden import golden
 from tests.unit.triage.sketches import (
     ASIDE,
@@ -403,7 +402,7 @@ def test_a_failed_read_condemns_no_member_that_serves(tmp_path: Path) -> None:
     [pytest.param("--since=x", id="an invalid time"), pytest.param("-o/dev/null/a", id="an impossible output path")],
 )
 def test_invalid_options_are_usage_errors(word: str) -> None:
-    assert CliRunner().invoke(triage, ["--host=cp1.invalid", word]).exit_code == 2
+    assert invoke("triage", "--host=cp1.invalid", word).exit_code == 2
 
 
 def test_the_explained_report_has_the_recorded_wording() -> None:

@@ -34,6 +34,7 @@ from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
 from runbook.triage.way import Way
 from tests.support.driver.discovery import DiscoveryDriver
+from tests.support.driver.in_process import invoke
 from tests.support.healthy_cluster import b64, certificate
 from tests.unit.triage.sketches import changed, cluster, decide, situation
 
@@ -466,10 +467,10 @@ def test_a_source_that_is_gone_stops_nothing(team):
 def test_only_a_restore_plan_is_taken(team):
     repair = {"apiVersion": "runbook/v1", "kind": "EtcdRepair", "metadata": {"name": "prod"}}
     team.file.write_text(yaml.safe_dump(repair | {"spec": {"nodes": NODES, "repair": [{"restart": "m1"}]}}))
-    result = CliRunner().invoke(cli, ["triage", str(team.file)])
+    result = invoke("triage", str(team.file))
     assert result.exit_code == 2
     assert "allowed here: EtcdRestore" in result.output
-    assert CliRunner().invoke(cli, ["triage", str(team.file), "--facts", "facts.json"]).exit_code == 2
+    assert invoke("triage", str(team.file), "--facts", "facts.json").exit_code == 2
 
 
 def test_advice_names_the_plan_but_not_a_runs_copy(team):
@@ -480,12 +481,12 @@ def test_advice_names_the_plan_but_not_a_runs_copy(team):
 
 def test_a_plans_text_is_shown_as_it_is(team):
     team.write(steps=[{"name": "agree", "at": "before-controllers", "pause": "Ask `runbook triage`."}])
-    assert "Ask `runbook triage`." in CliRunner().invoke(cli, ["preview", "git/team.yaml"]).output
+    assert "Ask `runbook triage`." in invoke("preview", "git/team.yaml").output
 
 
 def test_triage_without_a_host_asks_for_the_plan(team, monkeypatch):
     monkeypatch.setattr("runbook.hosts.this_machine.is_control_plane", lambda: False)
-    result = CliRunner().invoke(cli, ["triage"])
+    result = invoke("triage")
     assert result.exit_code == 2
     assert "runbook triage PLAN" in " ".join(result.output.split())
 

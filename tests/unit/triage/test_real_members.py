@@ -7,10 +7,8 @@ import shutil
 from collections.abc import Sequence
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.base.errors import Refused
-from runbook.cli.snapshot.push import push
 from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS, Setup
 from runbook.etcd_files.wal import records
 from runbook.operate.late_rollback.rollback_source import SetAsideData
@@ -26,6 +24,7 @@ from runbook.triage.report import TriageReport
 from runbook.triage.ways.replace_member import find_members_to_replace
 from tests.support import members as real
 from tests.support.built_snapshots import read_built_keys
+from tests.support.driver.in_process import invoke
 from tests.support.forced_survivor import force_the_third, overtake_the_third
 from tests.support.patience import eventually
 from tests.support.real_member_triage import CONFIG, judge_members, stop
@@ -264,7 +263,7 @@ def test_a_snapshot_is_continued_to_the_end_of_the_newest_log(place: str, tmp_pa
         store = f"file://{tmp_path}/store/"
         if place == "store":
             (tmp_path / "store").mkdir(mode=0o700)
-            assert CliRunner().invoke(push, [str(file), store, "--name=lab"]).exit_code == 0
+            assert invoke("snapshot", "push", str(file), store, "--name=lab").exit_code == 0
         for member in members * (place != "unreadable store"):
             (member.data / "member/snap/db").unlink()
         source = SnapshotCandidate(f"file://{file}" if place == "file" else f"{store}?latest=verified", revision=taken)

@@ -4,13 +4,12 @@ import json
 from dataclasses import replace
 
 import pytest
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from runbook.survey import saved
 from runbook.survey.analyzing import Analyzer
 from runbook.survey.subjects import analyzers, catalogue
 from runbook.triage import situation
+from tests.support.driver.in_process import invoke
 from tests.support.healthy_facts import healthy_facts
 from tests.support.survey_cases import facts_of
 from tests.support.triage_reports import TERMINAL, check_report, last_screen
@@ -78,7 +77,7 @@ def test_each_cause_explains_only_causes_that_exist():
 def triage(tmp_path):
     def typed(text, *options):
         (file := tmp_path / "facts.json").write_text(text)
-        result = CliRunner().invoke(cli, ["triage", f"--facts={file}", "--output=json", *options])
+        result = invoke("triage", f"--facts={file}", "--output=json", *options)
         found = json.loads(result.stdout)
         assert result.exit_code == found["exit_code"]
         return found

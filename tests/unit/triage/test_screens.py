@@ -5,10 +5,8 @@ from pathlib import Path
 
 import pyrage
 import pytest
-from click.testing import CliRunner
 
 from runbook.base.age_keys import IDENTITY_VARIABLE
-from runbook.cli.main import cli
 from runbook.discovery import draft as drafting
 from runbook.sources.copies.copy import CopyKind, CopyState
 from runbook.survey import saved
@@ -17,6 +15,7 @@ from runbook.triage import run
 from runbook.triage.grouping import merge_sentences
 from runbook.triage.warnings import find_warnings
 from tests.support import live_triage
+from tests.support.driver.in_process import invoke
 from tests.support.golden import golden
 from tests.support.live_triage import BACKUP, PLANS
 from tests.support.survey_cases import facts_of
@@ -75,7 +74,7 @@ def test_hosts_are_not_merged_within_a_command_or_a_path(sentence):
 
 def test_only_explain_shows_what_was_ruled_out(tmp_path):
     (file := tmp_path / saved.FILE_NAME).write_text(saved.serialize(facts := facts_of(DISABLED)))
-    short, long = (CliRunner().invoke(cli, ["triage", f"--facts={file}", *more]).stdout for more in ([], ["--explain"]))
+    short, long = (invoke("triage", f"--facts={file}", *more).stdout for more in ([], ["--explain"]))
     for way in run.replay(facts, file).ways[1:]:
         assert (way.why in short, way.why in long) == (False, True)
     assert long.endswith(short[short.index("Verdict: do nothing") :])

@@ -6,14 +6,13 @@ import json
 from pathlib import Path
 
 import pytest
-from click.testing import CliRunner
 
 from runbook import __version__
-from runbook.cli.preview import preview
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import RunInputs
 from runbook.procedures.registry import procedure_for_plan
 from runbook.view.preview import repair
+from tests.support.driver.in_process import invoke
 from tests.support.golden import golden
 from tests.support.repair_plans import plan, text
 
@@ -22,7 +21,7 @@ EVERY = "restart: m1; renewCertificates: m1; clearAlarm: NOSPACE; remove: 8e9e05
 
 def shown(entries: str, directory: Path, *options: str) -> str:
     (file := directory / "plan.yaml").write_text(text(entries))
-    result = CliRunner().invoke(preview, [str(file), *options], catch_exceptions=False)
+    result = invoke("preview", str(file), *options)
     assert result.exit_code == 0
     return result.stdout.replace(str(directory), ".")
 
