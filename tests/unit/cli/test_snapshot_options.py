@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import shlex
 from pathlib import Path
 
 import pytest
@@ -51,7 +52,7 @@ def test_the_advised_command_keeps_the_endpoint_and_region_of_the_store(
     options = ["--endpoint", "https://minio.internal:9000", "--region", "eu"]
     done = invoke("snapshot", *words, *options)
     (typed,) = next_steps(done.stderr)
-    assert typed.command == f"runbook snapshot list s3://bucket/x {' '.join(options)}"
+    assert typed.command == shlex.join(["runbook", "snapshot", *words, *options])
 
 
 @pytest.mark.slow

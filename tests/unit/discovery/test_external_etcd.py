@@ -9,6 +9,7 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.model.services import API_AND_CONTROLLERS, ETCD
 from tests.support.discovered_hosts import IPS, Machine, draft_plan, with_edited_manifest, write_and_load
+from tests.support.driver.in_process import pretend_typed
 from tests.support.external_etcd import SERVERS
 from tests.support.golden import golden
 
@@ -44,6 +45,7 @@ def test_one_kind_of_host_is_not_enough(given: str) -> None:
         "members": [member("m1"), member("m2")],
         "api and a dead member": [api_host(), member("m1", up=False)],
     }
+    pretend_typed("init")
     with pytest.raises(Refused) as caught:
         draft_plan(machines[given])
     assert caught.value.reference == "etcd-external"

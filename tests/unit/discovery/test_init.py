@@ -146,7 +146,7 @@ def test_the_plan_goes_to_a_file_once(responder: DiscoveryDriver) -> None:
     again = responder.init(*ALL, "-o", "plan.yaml", code=2)
     golden(again.stderr)
     assert next_steps(again.stderr)[0].startswith("runbook init --host root@10.0.1.10 --host")
-    assert any("-o plan.yaml --force   # " in step for step in next_steps(again.stderr))
+    assert any(re.search(r"-o plan.yaml .* --force$", step.command) for step in next_steps(again.stderr))
     assert responder.asked == []
     assert responder.out.read_text() == before
     responder.init(*ALL, "-o", "plan.yaml", "--force")
@@ -228,7 +228,7 @@ def test_a_member_that_is_missing_is_the_next_command(responder: DiscoveryDriver
     first = next_steps(done.stdout)[0].command
     assert first.startswith("runbook init --host root@10.0.1.10 --host root@10.0.1.11 --host root@10.0.1.12")
     assert " ".join(option) in first
-    assert first.endswith("-o plan.yaml --force")
+    assert re.search(r"-o plan.yaml .* --force$", first)
     assert ("DANGER" in done.stderr) == ("--snapshot" in option)
 
 
@@ -476,7 +476,7 @@ def test_a_member_name_that_is_invalid_in_a_plan_is_refused(responder: Discovery
     golden(done.stderr)
     assert "spec.nodes[1].name" in done.stderr
     assert not responder.out.exists()
-    known = f"--identity-file {responder.key} --known-hosts-file {responder.known} -o plan.yaml --force"
+    known = f"-o plan.yaml --identity-file {responder.key} --known-hosts-file {responder.known}"
     assert next_steps(done.stderr)[0].startswith(f"runbook init {' '.join(ALL)} {known}   # ")
 
 
@@ -548,12 +548,12 @@ def test_bad_usage(responder: DiscoveryDriver, args: list[str], monkeypatch: pyt
         pytest.param([*ALL, "--snapshot", "no/such/none.db"], "ls -l {home}", id="the snapshot's directory is missing"),
         pytest.param(
             [*ALL, "--snapshot", "sftp://a/b"],
-            "runbook init {all} --identity-file {home}/key --snapshot FILE",
+            "runbook init {all} --snapshot FILE --identity-file {home}/key",
             id="an unsupported kind of store",
         ),
         pytest.param(
             [*ALL, "--snapshot", "ftp://a/b"],
-            "runbook init {all} --identity-file {home}/key --snapshot FILE",
+            "runbook init {all} --snapshot FILE --identity-file {home}/key",
             id="an unknown URL scheme",
         ),
         pytest.param([*ALL, "--identity-file", "no/key"], "ls -l {home}", id="the identity file is missing"),
@@ -571,7 +571,7 @@ def test_bad_usage(responder: DiscoveryDriver, args: list[str], monkeypatch: pyt
         pytest.param([*ALL, "--jump", "a,b"], "runbook init --help", id="two jump hosts"),
         pytest.param(
             [*ALL, "-o", "."],
-            "runbook init {all} --identity-file {home}/key -o plan.yaml",
+            "runbook init {all} -o plan.yaml --identity-file {home}/key",
             id="the output is a directory",
         ),
         pytest.param(
@@ -579,17 +579,17 @@ def test_bad_usage(responder: DiscoveryDriver, args: list[str], monkeypatch: pyt
         ),
         pytest.param(
             [*ALL, "-o", "etcd.db/plan.yaml"],
-            "runbook init {all} --identity-file {home}/key -o plan.yaml",
+            "runbook init {all} -o plan.yaml --identity-file {home}/key",
             id="the output is below a file",
         ),
         pytest.param(
             [*ALL, "-o", "etcd.db"],
-            "runbook init {all} --identity-file {home}/key -o etcd.db --force",
+            "runbook init {all} -o etcd.db --identity-file {home}/key --force",
             id="the output exists",
         ),
         pytest.param(
             [*ALL, "--snapshot", "host://m9/x.db"],
-            "runbook init {all} --identity-file {home}/key --snapshot host://m1/x.db",
+            "runbook init {all} --snapshot host://m1/x.db --identity-file {home}/key",
             id="the snapshot is on an unknown node",
         ),
     ],

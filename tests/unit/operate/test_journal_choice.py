@@ -25,6 +25,7 @@ from runbook.operate.adopt.journal_choice import IDENTICAL_SUFFIX, MAX_EPOCH, NO
 from runbook.runs.journal import Line
 from runbook.runs.replicas import JOURNAL_FILE
 from runbook.runs.signing import PUBLIC_KEY_FIELD
+from tests.support.driver.in_process import pretend_typed
 from tests.support.errors import advice
 from tests.support.golden import golden
 
@@ -53,6 +54,7 @@ def copy(*lines: Line, **more: Any) -> HostCopy:
 
 
 def choose(**copies: HostCopy | str) -> JournalChoice:
+    pretend_typed(*AGAIN.split()[1:])
     return journal_choice.choose_journal(copies, "r")
 
 

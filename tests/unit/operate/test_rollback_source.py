@@ -9,6 +9,7 @@ from runbook.guidance import only_copies, run_commands
 from runbook.model.generation import OLD_DATA, GenerationOptions
 from runbook.operate.rollback import RollbackOptions, _require_usable_source
 from runbook.procedures.replay import replay
+from tests.support.driver.in_process import pretend_typed
 from tests.support.fake.sessions import Simulation, plan
 from tests.support.fake.sweep import no_checks
 
@@ -82,6 +83,7 @@ def test_two_real_histories_need_a_choice_and_the_other_one_is_kept(simulation):
 
 def test_the_next_command_keeps_the_earlier_decisions(simulation):
     simulation.world.logs_lost |= {"m1", "m2"}
+    pretend_typed("rollback", "--discard-writes", "--from", "m3")
     assert require_error(simulation, source_host="m3").next[0].command.endswith("--from m3 --keep-uncertain")
 
 
@@ -105,15 +107,13 @@ def test_a_damaged_database_is_not_the_source(simulation):
 def test_a_source_that_cannot_be_followed_is_bad_usage(simulation):
     history = replay(simulation.lines)
     history.header["nodes"] = ["m1", "m2", "m3"]
-    _require_usable_source(
-        history, RollbackOptions(generation_options=GenerationOptions(source_host="m2")), history.run_id
-    )
+    _require_usable_source(history, RollbackOptions(generation_options=GenerationOptions(source_host="m2")))
     for back in (
         RollbackOptions(generation_options=GenerationOptions(source_host="m9")),
         RollbackOptions(without=["m2"], generation_options=GenerationOptions(source_host="m2")),
     ):
         with pytest.raises(UsageError) as error:
-            _require_usable_source(history, back, history.run_id)
+            _require_usable_source(history, back)
         assert error.value.reference == "rollback-source"
 
 

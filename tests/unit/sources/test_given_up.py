@@ -16,6 +16,7 @@ from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile.load import load
 from runbook.sources import selection
 from runbook.stores import catalogue
+from tests.support.driver.in_process import pretend_typed
 from tests.support.forks import BUMP, make_fork, write_record
 from tests.support.shipped_logs import History
 from tests.support.store import REVISION
@@ -96,6 +97,7 @@ def test_if_every_snapshot_was_given_up_the_refusal_has_a_command_that_works(his
     mistake = history.save(4)
     write_record(history.shelf.path, make_fork(REVISION - 1, hours_ago=3))
     plan = history.plan(f"{history.shelf.url}?{choice}")
+    pretend_typed("run", plan, "--without", "m3")
     with pytest.raises(Refused) as refusal, local_snapshot(load(plan), None):
         pass
     assert refusal.value.reference == "backups-given-up"

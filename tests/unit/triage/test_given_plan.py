@@ -19,6 +19,7 @@ from runbook.cli.main import cli
 from runbook.discovery.draft import Draft
 from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts, make_plan_from
 from runbook.discovery.planned_paths import with_planned_credentials
+from runbook.discovery.repeating import repeat_with_hosts
 from runbook.model.command_lines import triage_command
 from runbook.model.host_lock import LockHolder
 from runbook.model.plan import FreshHosts, Paths
@@ -425,7 +426,10 @@ def test_a_repair_has_the_webhooks_and_leads_back_to_the_plan(team):
 
 def test_options_win_and_are_repeated(team):
     request = team.ask("--host", "ops@10.0.1.12", "--jump", "gate", "--snapshot", "etcd.db")
-    assert request.command_line() == "runbook triage git/team.yaml --host ops@10.0.1.12 --jump gate --snapshot etcd.db"
+    assert (
+        repeat_with_hosts(request.hosts)
+        == "runbook triage git/team.yaml --host ops@10.0.1.12 --jump gate --snapshot etcd.db"
+    )
     logins = [
         (host.place.ssh.user, host.place.ssh.jump, host.place.ssh.identity_file) for host in ask_hosts(request)[0]
     ]

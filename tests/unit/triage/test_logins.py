@@ -17,6 +17,7 @@ from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import Advice, MemberDataState
 from runbook.survey.facts.setup import HostSetup
 from runbook.survey.facts.snapshot import SnapshotCandidate
+from tests.support.driver.in_process import pretend_typed
 from tests.support.triage_reports import check_report
 from tests.unit.triage.sketches import changed, cluster, report
 
@@ -88,6 +89,7 @@ def _under_sudo(monkeypatch):
 
 @pytest.mark.usefixtures("_under_sudo")
 def test_a_login_that_fails_under_sudo_is_tried_without():
+    pretend_typed("triage", "--host", "ops@cp1")
     error = failed_logins.no_host_read_error(unread("silent"))
     words = shlex.split(invocation.command_to_type(error.next[0].command))
     assert ("sudo" in words, words[-3:]) == (False, ["triage", "--host", "ops@cp1"])
@@ -99,6 +101,7 @@ def test_under_sudo_the_users_run_is_named_and_no_new_one_is_offered(name, tmp_p
     (tmp_path / "ops/.local/state/runbook/runs/prod-20260409t140000z-1a2b").mkdir(parents=True)
     monkeypatch.setattr(pwd, "getpwnam", lambda user: SimpleNamespace(pw_dir=tmp_path / user))
     monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "root"))
+    pretend_typed("resume", *filter(None, [name]))
     with pytest.raises(UsageError) as error:
         run_selection.select_run(name, "resume")
     words = shlex.split(invocation.command_to_type(error.value.next[0].command))
