@@ -147,7 +147,8 @@ def test_the_printed_command_passes_a_prediction(responder: FakeDriver, referenc
     cause(responder, require_fault(responder, reference, ignorable=True))
     refusal = responder.runbook("run", str(responder.plan_path), "--yes", "--pause-at", "before-outage", code=3)
     assert str(CAN_BLOCK[reference].if_ignored).rpartition("'")[2] in refusal.next[-1]  # a note has no quotes
-    paused = responder.runbook(*require_ignoring_command(refusal), code=4)
+    assert "--yes" not in require_ignoring_command(refusal)
+    paused = responder.runbook(*require_ignoring_command(refusal), "--yes", code=4)
     assert "Reference: paused" in " ".join(paused.stderr.split())
     (ignored,) = list_ignored_in_status(responder)
     assert ignored in (reference, *CAN_BLOCK[reference].predicting_codes)
@@ -260,7 +261,7 @@ def test_the_dry_run_offers_the_option_and_names_a_needless_entry(responder: Fak
     passed = run_for_json(responder, *dry_run, *IGNORE_ROOM)
     warnings = {row["reference"]: row.get("ignored") for row in passed["findings"] if row["severity"] == "warns"}
     assert warnings == {"disk-space": True, "quota": None}
-    assert passed["next"] == [f"runbook run {responder.quoted} --ignore-check disk-space"]
+    assert passed["next"] == [f"runbook run {responder.quoted} --ignore-check disk-space --output json"]
 
 
 def test_no_command_is_offered_that_a_guard_would_refuse(responder: FakeDriver) -> None:

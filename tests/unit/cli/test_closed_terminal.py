@@ -33,7 +33,7 @@ process.exit_now(child.returncode)
 """
 ASK = """
 try:
-    build_confirmer(False, "runbook resume")("More is at stake.")
+    build_confirmer(False)("More is at stake.")
 except TerminalClosed:
     process.exit_now(44)
 """

@@ -26,7 +26,7 @@ from runbook.runs import directory as runs
 from runbook.runs.signing import INTEGRITY_FIELDS, SigningKey
 from tests.support.driver.base import TypedCommand
 from tests.support.driver.fake import FakeDriver
-from tests.support.driver.in_process import invoke
+from tests.support.driver.in_process import invoke, pretend_typed
 from tests.support.errors import next_steps as next_commands
 from tests.support.fake.hosts import FaultInjector
 from tests.support.golden import golden
@@ -383,7 +383,7 @@ def test_a_runs_plan_that_is_not_there_is_brought_back_by_adopt(responder: FakeD
         typed = responder.runbook(*words, code=4)
         assert f"{run.plan_path}: No such file or directory" in typed.stderr
         assert "run-plan-missing" in typed.stderr
-        again = " ".join(["runbook", *(w for w in words if w != "--yes")])
+        again = " ".join(["runbook", *words])
         assert list_commands(typed)[1:] == [f"cp {responder.quoted} {run.plan_path}", again]
     assert run.id in responder.runbook("report", run.id).stdout
     assert json.loads(responder.runbook("report", run.id, "--output", "json").stdout)["run"] == run.id
@@ -414,14 +414,14 @@ def test_an_edited_plan_is_brought_back_and_the_same_command_typed_again(respond
     run = responder.restore()
     run.plan_path.write_text(run.plan_path.read_text().replace("10.0.1.12", "10.0.1.13"))
     for words in (("rollback", run.id, "--discard-writes"), ("finish", run.id, "--yes"), ("report", run.id)):
-        again = " ".join(["runbook", *(w for w in words if w != "--yes")])
+        again = " ".join(["runbook", *words])
         typed = responder.runbook(*words, code=2)
         assert list_commands(typed) == [f"cp {responder.quoted} {run.plan_path}", again]
     golden(typed.next[0])
     responder.plan_path.unlink()
     assert list_commands(responder.runbook("finish", run.id, "--yes", code=2)) == [
         format_adopt_command(responder, run),
-        f"runbook finish {run.id}",
+        f"runbook finish {run.id} --yes",
     ]
 
 
@@ -552,6 +552,7 @@ def test_not_confirmed_and_interrupted_at_the_question_say_that_nothing_was_chan
     from runbook.cli.confirm import build_confirmer
 
     responder.patch.setattr("sys.stdin", stdin)
+    pretend_typed("finish", "x")
     with pytest.raises(RunbookError) as caught:
         build_confirmer(False)("Remove it?")
     error = caught.value

@@ -205,5 +205,5 @@ def test_removing_the_lock_is_advised_only_if_nothing_else_was_done(other: HostC
     assert (reference, more, last.endswith(HOST_LOCK_PATH)) == ("no-journal-on-hosts", f"{AGAIN} --host HOST", True)
     golden(last)
     error = refusal(m1=locked, m2=other)
-    assert advice(error) == (reference, [more, "runbook adopt --host h --workspace DIR --run r"])
+    assert advice(error) == (reference, [more, "runbook adopt --host h --run r --workspace DIR"])
     assert facts([error.message]) == ["m1 BAD m2" + " OFF" * (other == "OFF")]
