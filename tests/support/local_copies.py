@@ -7,6 +7,7 @@ from pathlib import Path
 
 from runbook.base.errors import RunbookError
 from runbook.discovery import snapshot_argument
+from runbook.model.fork import Forks
 from runbook.model.step import Result
 from runbook.sources.copies import search
 from runbook.sources.foreign.belonging import WantedCluster
@@ -58,5 +59,6 @@ def with_copies(c, home, hosts=(), *, snapshot="", disks=(), aside=(), wanted=No
         hosts,
         stores,
         wanted or WantedCluster([m.node for m in c.members], by_kubeadm=True),
+        Forks.for_members(member.node.peer_urls for member in c.members),
     )
     return best_copy.with_ranked_copies(replace(c, snapshot=backups.given), CopyLocations(disks, aside, backups))

@@ -11,11 +11,14 @@ import pytest
 
 from runbook.model.events import Event
 from runbook.operate import run_header
-from runbook.operate.forks import recording
+from runbook.operate.forks import from_journal, recording
 from runbook.planfile.load import load, load_with_warnings
+from runbook.runs.run_history import OWN_STORE
 from runbook.stores import fork_records
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore
+from tests.support.fake.sessions import NOTHING_TO_EDIT, Simulation, plan
+from tests.support.fake.sweep import no_checks
 from tests.support.forks import make_fork
 from tests.support.shipped_logs import History
 from tests.support.waits import set_waits
@@ -66,14 +69,30 @@ def test_the_plans_store_gets_the_record_whatever_the_source(history, source):
     assert fork_records.parse_record(path.read_bytes()) == [FORK]
 
 
-def test_the_plans_store_gets_a_further_record_for_each_late_rollback(history, monkeypatch):
+@pytest.mark.parametrize(
+    ("sessions", "absent", "generations"),
+    [
+        pytest.param(["forward"], ["m3"], [0], id="absent-node"),
+        pytest.param(["forward", "backward"], [], [0, 1], id="late-rollback"),
+        pytest.param(["forward", "backward", "restored"], [], [0, 1, 2], id="to-restored"),
+    ],
+)
+def test_the_plans_store_gets_each_fork_of_a_journal(history, monkeypatch, sessions, absent, generations):
+    monkeypatch.setattr(recording, "list_forks_of_run", from_journal.list_forks_of_run)
+    monkeypatch.setattr(from_journal, "journalled_numbers", lambda *_: [100])  # the fake runs no check
+    no_checks()
     history.save(1)
-    forks = [FORK, replace(FORK, generation=1), replace(FORK, generation=2)]
-    for count in (1, 2, 3):
-        monkeypatch.setattr(recording, "list_forks_of_run", lambda *_, count=count: forks[:count])
-        assert record(history, "/backups/good.db") == []
-        path = history.shelf.path / fork_records.name_in_store(forks[count - 1])
-        assert fork_records.parse_record(path.read_bytes()) == forks[:count]
+    simulation = Simulation(plan(), edits=NOTHING_TO_EDIT)
+    simulation.lines[0][OWN_STORE] = {"url": history.shelf.url}
+    for session in sessions:
+        simulation.session(session, silent=absent, without=absent)
+
+    recorder = recording.ForkRecorder(simulation.engine(), has_real_hosts=True)
+    recorder.start()
+    recorder.wait()
+
+    (path,) = history.shelf.path.glob("*.fork.json")
+    assert [fork["generation"] for fork in json.loads(path.read_bytes())["forks"]] == generations
 
 
 def test_a_second_restore_adds_its_record_to_that_of_the_first(history, monkeypatch):

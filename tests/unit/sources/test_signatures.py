@@ -198,7 +198,7 @@ def test_the_daily_job_fails_while_a_restore_would_be_refused(history):
     history.list(plan, "--max-age=1h")
 
 
-@pytest.mark.parametrize("newest", ["signed snapshot", "unsigned snapshot", "unsigned segment", "other tool"])
+@pytest.mark.parametrize("newest", ["signed snapshot", "unsigned snapshot", "unsigned segment", "other tool", "record"])
 def test_triage_leaves_the_choice_to_a_person_unless_the_newest_file_is_signed(history, newest, monkeypatch):
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(history.home / "age"))
     base = history.save(3)
@@ -206,6 +206,9 @@ def test_triage_leaves_the_choice_to_a_person_unless_the_newest_file_is_signed(h
         history.ship(base, [1], signed=False)
     elif newest == "other tool":
         add_other_tools_file(history, 1)
+    elif newest == "record":
+        history.save(1, revision=REVISION + 9)
+        write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
     else:
         history.save(1, signed=newest == "signed snapshot")
     cluster = sketches.cluster("wiped", survivor="")

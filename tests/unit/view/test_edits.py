@@ -7,12 +7,14 @@ from dataclasses import replace
 import pytest
 
 from runbook.base.layout import Screen
+from runbook.checks.edit_choice import choose_edits_for
 from runbook.checks.hazard_findings import warn_of_hazard
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.protection import Protection, correct_for_edits
 from runbook.comparison.hazards import HAZARDS
 from runbook.members import replaced_objects
-from runbook.model.plan import Snapshot, Verify
+from runbook.model.plan import FreshHosts, Snapshot, Verify
+from runbook.procedures.registry import procedure_for_plan
 from runbook.procedures.replay import replay
 from runbook.view.preview import consent
 from runbook.view.report import aftercare
@@ -94,6 +96,16 @@ def test_a_second_restore_protects_what_only_the_first_runs_old_data_knows(tmp_p
     hazards = predict_hazards(findings(answer, plan=write_plan(tmp_path, BEFORE)))
     assert hazards["jobs-finished"]["names"] == [JOB]
     assert hazards["volumes-retained"]["names"] == ["disk"]
+
+
+def test_new_machines_get_the_edits_that_the_snapshot_alone_calls_for(tmp_path):
+    plan = write_plan(tmp_path, {VOLUME: BEFORE[VOLUME], JOB: job(RUNNING)})
+    plan = replace(plan, fresh_hosts=FreshHosts("new:6443", "old:6443", ()))
+    with plan.snapshot.path.open("rb") as file:
+        chosen = choose_edits_for(file, plan, RUN_INPUTS, hosts=None).chosen
+    assert [edit.object_name for edit in chosen.edits] == [VOLUME]
+    assert [doubt.names for doubt in chosen.doubts] == [("shop/pay",)]
+    assert procedure_for_plan(plan).find_step("WriteEdits")
 
 
 def test_the_dry_run_warns_only_of_the_changed_volumes_that_it_does_not_protect():
