@@ -68,6 +68,8 @@ class LossCount:
     failed: bool = False
     """The data could not be read to its end."""
     member: str = ""
+    revision: int = 0
+    """The last revision of that member's data; 0 if it is unknown."""
     other_clusters: tuple[OtherCluster, ...] = ()
     hazards: Mapping[str, CountedObjects] = field(default_factory=dict)
     """The objects of each hazard that was found, by its ID."""
@@ -94,6 +96,7 @@ class LossCount:
             why_too_high=str(fields.get("doubt", "")),
             failed=bool(fields.get("failed")),
             member=str(fields.get("member", "")),
+            revision=_as_int(fields.get("revision")),
             other_clusters=tuple(
                 _parse_other_cluster(_as_mapping(cluster)) for cluster in _as_list(fields.get("beside"))
             ),

@@ -1,74 +1,83 @@
 """Decide what `finish` may delete, from the journal alone.
 
-`finish` deletes everything of a run except what :func:`list_keeps` returns. Data that a run has set aside may go only
-if the journal shows that it was compared, and that its loss was accepted. Without that evidence, it is kept.
+A directory with etcd's data is deleted only if :func:`judge_directories` has evidence about that very copy. Every other
+one stays on its host, also one of which the journal knows nothing.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from shlex import quote
 
-from runbook.comparison.amount import objects_found
+from runbook.comparison.amount import Counted, objects_found
 from runbook.comparison.count import LossCount
 from runbook.guidance import stakes
-from runbook.guidance.before_the_run import hosts_with_other_data
+from runbook.guidance.before_the_run import hosts_with_other_data, voters_before_repair
+from runbook.model import check_ids
 from runbook.model.generation import generation_tag
 from runbook.model.hidden_directories import HiddenDirectory, repair_tag
-from runbook.model.kept_files import MANIFESTS_ENDING, Keep, KeepReason
+from runbook.model.kept_files import MANIFESTS_ENDING, Evidence, KeepReason, Verdict
 from runbook.model.repair_order import nodes_discarding_writes
-from runbook.model.stakes import Loss, Stakes
+from runbook.model.run_status import ROLLBACK_STATUSES
+from runbook.model.stakes import Loss, ServiceLevel, Stakes
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState
 from runbook.model.step import Effect
 from runbook.runs.run_history import RunHistory
 
 
-def list_keeps(history: RunHistory) -> list[Keep]:
-    """Return the directories that `finish` must leave on the hosts. If several reasons apply, the first one counts."""
-    candidates = _keep_of_repair(history) if history.repairs else _keep_of_restore(history)
-    keeps: dict[tuple[str, str], Keep] = {}
-    for keep in candidates:
-        keeps.setdefault((keep.host, keep.name), keep)
-    return list(keeps.values())
+def judge_directories(history: RunHistory) -> list[Verdict]:
+    """Return a verdict on each directory that the run may have set aside. A host need not have all of them."""
+    half_way = [] if history.repairs else _list_nodes_left_half_way(history)
+    verdicts = []
+    for host in history.header.get("nodes", ()):
+        # A repair leaves the manifests that it has parked in the kubelet's directory, so it never needs its copies.
+        grounds: dict[str, Evidence | KeepReason] = {f"{history.run_id}{MANIFESTS_ENDING}": Evidence.NOT_NEEDED}
+        if host in history.members:
+            grounds.update(_judge_repair(history, host) if history.repairs else _judge_restore(history, host))
+        for name, ground in grounds.items():
+            verdicts.append(Verdict(host, name, KeepReason.LEFT_HALF_WAY if host in half_way else ground))
+    return verdicts
 
 
-def _keep_of_repair(history: RunHistory) -> Iterator[Keep]:
-    """Keep the data of a node whose repair did not end, or that may have writes of its own.
-
-    A member that only shared the cluster's history has no write that the quorum lacks, even if its disk is damaged.
-    Manifests need no entry, because a repair leaves the parked ones in the kubelet's directory, under hidden names.
-    """
-    with_own_writes = hosts_with_other_data(history).difference(nodes_discarding_writes(history.repairs))
+def _judge_repair(history: RunHistory, host: str) -> Iterator[tuple[str, Evidence | KeepReason]]:
     for index, repair in enumerate(history.repairs):
-        if not repair.changes_members:
-            continue
-        name = HiddenDirectory.OLD.name_for(repair_tag(history.run_id, index))
-        if history.is_given_up or repair.target in history.absent:
-            yield Keep(repair.target, name, KeepReason.LEFT_HALF_WAY)
-        elif repair.target in with_own_writes:
-            yield Keep(repair.target, name, KeepReason.UNCOMPARED)
+        if repair.changes_members and repair.target == host:
+            yield HiddenDirectory.OLD.name_for(repair_tag(history.run_id, index)), _judge_former_member(history, host)
 
 
-def _keep_of_restore(history: RunHistory) -> Iterator[Keep]:
-    generations = _list_generations(history)
-    for host in _list_nodes_left_half_way(history):
-        yield Keep(host, f"{history.run_id}{MANIFESTS_ENDING}", KeepReason.LEFT_HALF_WAY)
-        for generation in generations:
-            yield Keep(host, _name_set_aside_data(generation), KeepReason.LEFT_HALF_WAY)
+def _judge_former_member(history: RunHistory, host: str) -> Evidence | KeepReason:
+    """Judge the data that a repair has set aside.
 
-    for host in history.hosts_with_only_copy:
-        yield Keep(host, _name_set_aside_data(history.before_generation), KeepReason.NOT_BROUGHT_BACK)
+    A voter that only shared the history of a serving quorum has no write that the quorum lacks, even if its disk is
+    damaged.
+    """
+    if history.is_given_up or host in history.absent:
+        return KeepReason.LEFT_HALF_WAY
+    if host in nodes_discarding_writes(history.repairs):
+        return Evidence.LOSS_ACCEPTED
+    if host in hosts_with_other_data(history):
+        return KeepReason.UNCOMPARED
+    if any(finding.check == check_ids.NEWER_DATA and finding.host == host for finding in history.findings):
+        return Evidence.NOTHING_LOST
+    voters = voters_before_repair(history)
+    if voters and host in voters.serving | voters.down:
+        return Evidence.IN_QUORUM
+    return KeepReason.UNCOMPARED
 
-    for generation in generations:
-        if generation.is_data_exposed:
-            is_back = generation.generation.outgoing_data == history.generation.incoming_data
-            yield from _keep_set_aside_data(generation, is_back=is_back)
 
-    if history.discarded_data_host and not history.generation.is_rollback:
-        # Only 0.1.0 swapped data back that clients had written to.
-        name = HiddenDirectory.DISCARDED.name_for(history.run_id)
-        yield from (Keep(host, name, KeepReason.UNCOMPARED) for host in history.members)
+def _judge_restore(history: RunHistory, host: str) -> Iterator[tuple[str, Evidence | KeepReason]]:
+    generations = {generation.generation.number: generation for generation in _list_generations(history)}
+    for number in range(history.generation_count + 1):
+        tag = generation_tag(history.run_id, number)
+        generation = generations.get(number)  # a rollback can be abandoned only before it has served
+        if not (generation and generation.may_have_served):
+            yield HiddenDirectory.DISCARDED.name_for(tag), Evidence.NEVER_SERVED
+        elif history.status in ROLLBACK_STATUSES and not history.generation.is_rollback:
+            # On new machines, and in 0.1.0, data is swapped back although clients have used it.
+            yield HiddenDirectory.DISCARDED.name_for(tag), KeepReason.UNCOMPARED
+        if generation and _has_set_data_aside(generation, host, is_newest=generation is history):
+            yield HiddenDirectory.OLD.name_for(tag), _judge_set_aside_data(history, generation, host)
 
 
 def _list_generations(history: RunHistory) -> list[RunHistory]:
@@ -79,8 +88,11 @@ def _list_generations(history: RunHistory) -> list[RunHistory]:
     return generations
 
 
-def _name_set_aside_data(history: RunHistory) -> str:
-    return HiddenDirectory.OLD.name_for(generation_tag(history.run_id, history.generation.number))
+def _has_set_data_aside(generation: RunHistory, host: str, *, is_newest: bool) -> bool:
+    """Return True if the generation's swap has begun on the host, and was not undone. New machines have no data."""
+    steps = generation.absent.get(host, generation.steps) if is_newest else generation.steps
+    state = steps.get(generation.step_with_effect(Effect.REPLACES_DATA), StepState.PENDING)
+    return state not in (*NOT_BEGUN, StepState.UNDONE) and not generation.is_on_fresh_hosts
 
 
 def _list_nodes_left_half_way(history: RunHistory) -> list[str]:
@@ -100,23 +112,59 @@ def _list_nodes_left_half_way(history: RunHistory) -> list[str]:
     return nodes
 
 
-def _keep_set_aside_data(history: RunHistory, *, is_back: bool) -> Iterator[Keep]:
-    """Keep what the newest generation of ``history`` has set aside. ``is_back``: a later rollback has restored it."""
-    count = history.set_aside_writes
-    if is_back and count is None:
-        return  # the rollback has read every member, and `hosts_with_only_copy` names those that it passed over
-    count = count or LossCount()
-    name = _name_set_aside_data(history)
-    accepted = stakes.accepted_stakes(history) or Stakes()
-    has_unaccepted_writes = _has_unaccepted_writes(history, count, accepted)
-    in_other_cluster = {host for cluster in count.other_clusters for host in cluster.hosts}
-    for host in history.members:
-        if host not in count.compared_hosts:
-            yield Keep(host, name, KeepReason.UNCOMPARED)
-        elif host in in_other_cluster and accepted.uncompared is None:
-            yield Keep(host, name, KeepReason.OTHER_CLUSTER)
-        elif has_unaccepted_writes and not is_back:
-            yield Keep(host, name, KeepReason.UNACCEPTED)
+def _judge_set_aside_data(history: RunHistory, generation: RunHistory, host: str) -> Evidence | KeepReason:
+    """Judge the data that one generation of the run has set aside on a host."""
+    number = generation.generation.number
+    counts = history.counts_by_generation.get(number, [])
+    comparisons = [count for count in counts if host in count.compared_hosts]
+
+    # Whoever asks for this data back no longer agrees to lose it.
+    if wanted := history.wanted_back.get(number):
+        is_in_place = generation.generation.outgoing_data == history.generation.incoming_data
+        if host in wanted.passed_over or (host in wanted.with_data and generation is history):
+            return KeepReason.NOT_BROUGHT_BACK
+        if host in wanted.with_data and is_in_place and (comparisons or not counts):
+            return Evidence.BROUGHT_BACK
+
+    grounds = [_judge_comparison(generation, count, counts, host) for count in comparisons]
+    evidence = next((ground for ground in grounds if isinstance(ground, Evidence)), None)
+    return evidence or (grounds[-1] if grounds else KeepReason.UNCOMPARED)
+
+
+def _judge_comparison(
+    generation: RunHistory, count: LossCount, counts: Sequence[LossCount], host: str
+) -> Evidence | KeepReason:
+    """Judge a host's data by one of the generation's ``counts``, which has compared it with the data that is served."""
+    accepted = stakes.accepted_stakes(generation) or Stakes()
+    if any(host in cluster.hosts for cluster in count.other_clusters):
+        was_shown = accepted.uncompared is not None and host in accepted.hosts
+        return Evidence.LOSS_ACCEPTED if was_shown else KeepReason.OTHER_CLUSTER
+    if not _find_lost_objects(count).has_objects:
+        return Evidence.NOTHING_LOST
+    if _has_unaccepted_writes(generation, count, accepted):
+        return KeepReason.UNACCEPTED
+    # The member that is counted may be one that has returned, with no more than the others had.
+    equals = [other for other in counts if isinstance(count.amount, Counted) and other.revision >= count.revision > 0]
+    if any(_was_shown(generation, candidate, accepted) for candidate in (count, *equals)):
+        return Evidence.LOSS_ACCEPTED
+    return KeepReason.UNACCEPTED
+
+
+def _was_shown(generation: RunHistory, count: LossCount, accepted: Stakes) -> bool:
+    """Return True if the confirmation could see the loss that this count has found.
+
+    It must have seen the history of the counted member. If a quorum served that history, the confirmation also covers
+    the writes up to the outage. Otherwise it covers only what it has counted.
+    """
+    is_only_history = isinstance(count.amount, Counted) and count.member in accepted.hosts
+    had_quorum = accepted.service in (ServiceLevel.ETCD, ServiceLevel.API)
+    if generation.generation.is_rollback:  # `--discard-writes` names the loss: all that the serving cluster has taken
+        return is_only_history and had_quorum and not count.other_clusters
+    finding = stakes.find_loss_finding(generation.findings)
+    was_compared = bool(finding and finding.data.get("compared_with") == count.member)
+    if accepted.loss is None or not (is_only_history or was_compared):
+        return False
+    return (had_quorum and accepted.uncompared is None) or not _find_lost_objects(count).exceeds(accepted.loss)
 
 
 def _has_unaccepted_writes(history: RunHistory, count: LossCount, accepted: Stakes) -> bool:
@@ -129,12 +177,16 @@ def _has_unaccepted_writes(history: RunHistory, count: LossCount, accepted: Stak
     return stakes.latest_stakes(history).has_writes_since(accepted)
 
 
+def _find_lost_objects(count: LossCount) -> Loss:
+    """Return the objects that only the counted data has. An object that the run has brought back is not in it."""
+    found = objects_found(count.amount) or Loss()
+    return Loss(found.created, found.changed)
+
+
 def describe_lost_objects(history: RunHistory) -> list[str]:
     """Return sentences about the objects that exist only in the data which the newest generation has set aside."""
     count = history.set_aside_writes
-    found = objects_found(count.amount) if count else None
-    # An object that the run has brought back is not in that data.
-    loss = Loss(found.created, found.changed) if found else Loss()
+    loss = _find_lost_objects(count or LossCount())
     if not (count and loss.has_objects):
         return []
     sentences = [f"The {history.generation.outgoing_data} data may be the only copy of {loss}."]

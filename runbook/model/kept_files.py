@@ -3,12 +3,29 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 
 MANIFESTS_ENDING = ".manifests"
 """The saved manifests are kept beside the run's directory, under that directory's name with this ending."""
-KEEP_NOTHING = ("nothing",)
-"""In the place of the names to keep: also delete a directory that contains what was kept for an earlier run."""
+REMOVE_EVERYTHING = ("everything",)
+"""In the place of the names to remove: all directories of the run, also with what was kept there for an earlier run."""
+
+
+class Evidence(Enum):
+    """Why a directory may be removed."""
+
+    NOTHING_LOST = auto()
+    """It was compared, and has no object that the cluster lacks."""
+    LOSS_ACCEPTED = auto()
+    """It was compared, and somebody who could see what only it has agreed to lose that."""
+    IN_QUORUM = auto()
+    """Its member was a voter of the quorum that went on serving."""
+    BROUGHT_BACK = auto()
+    """A rollback has read it, and the cluster has all of its writes again."""
+    NEVER_SERVED = auto()
+    """It was restored from a snapshot, and no client could write to it."""
+    NOT_NEEDED = auto()
+    """It has only copies of manifests, and its node was not left half-way."""
 
 
 class KeepReason(StrEnum):
@@ -24,7 +41,7 @@ class KeepReason(StrEnum):
 
 _EXPLANATIONS = {
     KeepReason.UNCOMPARED: "runbook could not compare all of this data, so it may have writes that no other copy has",
-    KeepReason.UNACCEPTED: "this data has objects from a pause or a halt of the run, and nobody agreed to lose them",
+    KeepReason.UNACCEPTED: "this data has objects that no confirmation has shown, so nobody agreed to lose them",
     KeepReason.OTHER_CLUSTER: "this data belongs to another or an empty cluster, and nobody agreed to lose its writes",
     KeepReason.NOT_BROUGHT_BACK: "a rollback was meant to bring this data back, but the cluster lacks writes of it",
     KeepReason.LEFT_HALF_WAY: "the run has left this node half-way, so the node may need these files to work again",
@@ -38,12 +55,12 @@ def explain(reason: str) -> str:
 
 
 @dataclass(frozen=True)
-class Keep:
-    """A directory that `finish` must not delete, if the host has it. ``name`` is the last part of its path."""
+class Verdict:
+    """Why `finish` removes a directory, or why it keeps it. ``name`` is the last part of its path."""
 
     host: str
     name: str
-    reason: KeepReason
+    ground: Evidence | KeepReason
 
 
 @dataclass(frozen=True)

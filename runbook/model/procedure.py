@@ -39,7 +39,7 @@ class Procedure:
     probe_may_begin_generation: Callable[[Target], Probe]
     """Asked before a generation begins."""
     sweep: Callable[[Target, Sequence[str]], Sequence[Command]]
-    """Removes the run's traces for ``finish``, except the directories with these names, whose paths it prints."""
+    """Removes the run's traces for ``finish``. Data goes only if it is named; it prints the paths of the rest."""
     outage_questions: OutageQuestions
     rollback_steps: tuple[Step, ...] = ()
     """The steps of a generation, which is a rollback that restores. Those that are also in ``steps`` and come before

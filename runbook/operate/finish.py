@@ -13,7 +13,7 @@ from runbook.guidance import explanation, only_copies, own_steps, preconditions
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back
 from runbook.model.events import Event
-from runbook.model.kept_files import Keep, KeepReason, explain
+from runbook.model.kept_files import KeepReason, Verdict, explain
 from runbook.model.plan import Plan
 from runbook.model.run_status import RunStatus
 from runbook.operate.consent.prompt import name_cluster_and_run
@@ -111,9 +111,9 @@ def _list_notices(history: RunHistory, options: FinishOptions) -> list[str]:
 def _format_question(plan: Plan, history: RunHistory, options: FinishOptions) -> str:
     if history.closed and not history.closed_without:
         return "Remove these files, although they may be the only copy? This cannot be undone."
-    keeps = only_copies.list_keeps(history)
+    keeps = [verdict for verdict in only_copies.judge_directories(history) if isinstance(verdict.ground, KeepReason)]
     if had_no_data(history):  # the hosts have only empty directories, which `finish` removes
-        keeps = [keep for keep in keeps if keep.reason is KeepReason.LEFT_HALF_WAY]
+        keeps = [keep for keep in keeps if keep.ground is KeepReason.LEFT_HALF_WAY]
     if not history.closed:
         return "\n".join([*_describe_keeps(keeps, options), _ask_about_removal(plan, history, keeps, options)])
     lines = _describe_keeps([keep for keep in keeps if keep.host in history.closed_without], FinishOptions())
@@ -122,10 +122,10 @@ def _format_question(plan: Plan, history: RunHistory, options: FinishOptions) ->
     return "\n".join([*lines, f"Remove {also_kept}the run's remaining files from {hosts}? This cannot be undone."])
 
 
-def _describe_keeps(keeps: Sequence[Keep], options: FinishOptions) -> list[str]:
-    hosts_by_reason: dict[KeepReason, dict[str, None]] = {}
+def _describe_keeps(keeps: Sequence[Verdict], options: FinishOptions) -> list[str]:
+    hosts_by_reason: dict[str, dict[str, None]] = {}
     for keep in keeps:
-        hosts_by_reason.setdefault(keep.reason, {})[keep.host] = None
+        hosts_by_reason.setdefault(str(keep.ground), {})[keep.host] = None
     fate = "--discard-kept also removes" if options.discard_kept else "runbook keeps"
     return [
         f"On {listed(hosts)}, {fate} what the run has set aside: {explain(reason)}."
@@ -133,7 +133,7 @@ def _describe_keeps(keeps: Sequence[Keep], options: FinishOptions) -> list[str]:
     ]
 
 
-def _ask_about_removal(plan: Plan, history: RunHistory, keeps: Sequence[Keep], options: FinishOptions) -> str:
+def _ask_about_removal(plan: Plan, history: RunHistory, keeps: Sequence[Verdict], options: FinishOptions) -> str:
     names = ", ".join(node.name for node in plan.nodes if node.name not in history.non_participants)
     if keeps and not options.discard_kept:
         return f"{UNDO_FIRST}\nRemove all other files of the run from {names}? A rollback is impossible afterwards."

@@ -17,7 +17,7 @@ from runbook.model.step import Effect
 from runbook.runs import migrations
 from runbook.runs.journal import Line
 from runbook.runs.own_steps import initial_records
-from runbook.runs.run_history import EarlierGeneration, KeptSnapshot, Outage, RunHistory, line_time
+from runbook.runs.run_history import EarlierGeneration, KeptSnapshot, Outage, RunHistory, WantedData, line_time
 
 
 def replay_with_effects(effects: Mapping[Effect, str], lines: Sequence[Line]) -> RunHistory:
@@ -151,6 +151,7 @@ def _apply_loss_count(history: RunHistory, line: Line) -> None:
     count = migrations.read_loss_count(line, (name for name in history.members if name not in history.absent))
     if count.failed and history.set_aside_writes:  # the count without a member that has returned is better than none
         return
+    history.counts_by_generation.setdefault(history.generation.number, []).append(count)
     if line["event"] == Event.LOSS:
         history.loss = count
     else:
@@ -184,15 +185,16 @@ def _apply_adoption(history: RunHistory, line: Line) -> None:
 
 def _apply_source(history: RunHistory, line: Line) -> None:
     history.generation = replace(history.generation, source_host=line["source"], wal_cut=dict(line["cut"]))
-    if history.generation.data_to_restore == OLD_DATA:
-        passed_over = line.get("passed_over")
-        history.passed_over_hosts = tuple(map(str, passed_over)) if isinstance(passed_over, list) else ()
+    if isinstance(passed_over := line.get("passed_over"), list):
+        base = history.generation.base_number
+        wanted = history.wanted_back.get(base, WantedData())
+        history.wanted_back[base] = wanted._replace(passed_over=tuple(map(str, passed_over)))
 
 
 def _apply_election(history: RunHistory, line: Line) -> None:
     history.election_figures = dict(line["figures"])
+    history.wanted_back[history.generation.base_number] = WantedData(tuple(line["with_data"]))
     if history.generation.data_to_restore == OLD_DATA:
-        history.hosts_with_old_data = tuple(line["with_data"])
         history.is_old_data_restorable = bool(line.get("restorable", True))
 
 

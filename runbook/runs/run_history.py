@@ -56,6 +56,13 @@ class KeptSnapshot(NamedTuple):
     path: str
 
 
+class WantedData(NamedTuple):
+    """The hosts on which a rollback has found data, and those with writes that the rollback's source lacks."""
+
+    with_data: tuple[str, ...] = ()
+    passed_over: tuple[str, ...] = ()
+
+
 @dataclass(frozen=True)
 class Pause:
     """The pause at which a run waits. Its name and message are a plan's text, and may have come from a host."""
@@ -125,12 +132,10 @@ class RunHistory:
     """Number of generations that rollbacks have started, undone ones included."""
     election_figures: dict[str, str] = field(default_factory=dict)
     """Each host's figures, as the newest rollback saw them."""
-    hosts_with_old_data: tuple[str, ...] = ()
-    """The hosts on which a rollback has found old data."""
+    wanted_back: dict[int, WantedData] = field(default_factory=dict)
+    """By the generation that has set it aside, the data that a rollback has read in order to restore it."""
     is_old_data_restorable: bool | None = None
     """Whether the newest rollback has found old data that it could restore; None if none has looked."""
-    passed_over_hosts: tuple[str, ...] = ()
-    """The hosts whose old data has writes that the rollback's source lacks."""
     consented: bool = False
     """The responder has agreed to discard the writes to the restored cluster, or to give a repair up."""
     manual_instructions: tuple[str, ...] = ()
@@ -169,6 +174,8 @@ class RunHistory:
     """The restore's loss, once it is counted in the old data."""
     discarded_by_generation: dict[int, LossCount] = field(default_factory=dict)
     """By generation, what a rollback has discarded."""
+    counts_by_generation: dict[int, list[LossCount]] = field(default_factory=dict)
+    """All counts of the data that each generation has set aside. There is a further one after a node has returned."""
     build_with_other_steps: dict[str, Any] = field(default_factory=dict)
     """The newest build that has continued the run with other steps than the previewed ones; empty if none has."""
     outages: list[Outage] = field(default_factory=list)
@@ -293,8 +300,9 @@ class RunHistory:
     def hosts_with_only_copy(self) -> tuple[str, ...]:
         """The hosts with old data that the responder wanted back, and that the cluster does not have."""
         if not self.generation.is_rollback:
-            return self.hosts_with_old_data
-        return self.passed_over_hosts if self.generation.data_to_restore == OLD_DATA else ()
+            return self.wanted_back.get(self.generation.number, WantedData()).with_data
+        wanted = self.wanted_back.get(self.generation.base_number, WantedData())
+        return wanted.passed_over if self.generation.data_to_restore == OLD_DATA else ()
 
     def outage_seconds(self, now: datetime | None = None) -> float:
         """Return the total length of the run's outages in seconds; 0 if there were none.

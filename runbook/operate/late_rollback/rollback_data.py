@@ -299,7 +299,10 @@ class RollbackData:
         ):
             return
         reason = "the old data belongs to a new, empty cluster"
-        if active_run.generation.source_host in active_run.history.hosts_with_old_data:
+        if (
+            active_run.generation.source_host
+            in active_run.history.wanted_back[active_run.generation.base_number].with_data
+        ):
             reason = (
                 f"{active_run.generation.source_host} was behind the member from which the snapshot was taken, or had "
                 "diverged"

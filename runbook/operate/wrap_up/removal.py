@@ -16,7 +16,7 @@ from runbook.engine.run_handle import RunHandle
 from runbook.guidance import next_steps, only_copies, run_commands
 from runbook.guidance.before_the_run import had_no_data
 from runbook.model.events import Event
-from runbook.model.kept_files import KEEP_NOTHING, Keep, KeepReason, KeptPath
+from runbook.model.kept_files import REMOVE_EVERYTHING, Evidence, KeepReason, KeptPath, Verdict
 from runbook.model.plan import Node
 from runbook.model.run_status import RunStatus
 from runbook.model.states import NOT_BEGUN, HostAnswer, ProbeVerdict, describe_command_failure, describe_objections
@@ -47,9 +47,9 @@ def remove_run_files(active_run: RunHandle, *, accept: bool = False, discard_kep
     _require_serving(active_run, history, targets, accept=accept)
     active_run.journal.append(Event.FINISHING)
 
-    keeps = None if discard_kept and not history.closed else only_copies.list_keeps(history)
+    verdicts = None if discard_kept and not history.closed else only_copies.judge_directories(history)
     idle_targets = [target for name, target in targets.items() if claim_results[name].ok and name not in not_found]
-    actions = {target.name: _list_actions(active_run, history, target, keeps) for target in idle_targets}
+    actions = {target.name: _list_actions(active_run, history, target, verdicts) for target in idle_targets}
     if discard_kept:
         actions = _list_discarding_actions(active_run, history) | actions
     results = active_run.executor.run_actions(active_run.procedure.lock_step, actions, "sweep")
@@ -63,7 +63,7 @@ def remove_run_files(active_run: RunHandle, *, accept: bool = False, discard_kep
     absent_with_files = [] if history.closed else [name for name in history.absent if history.was_lock_begun_on(name)]
     skipped_hosts = dict.fromkeys(absent_with_files, "absent")
     skipped_hosts |= {host: failure for host, failure in failures.items() if host in targets}
-    kept = _list_kept_paths(history, keeps or (), results)
+    kept = _list_kept_paths(history, verdicts or (), results)
     fields = {"without": skipped_hosts, "not_found_on": not_found, "kept": to_plain(kept)}
     active_run.journal.append(Event.CLOSED, {key: value for key, value in fields.items() if value})
 
@@ -75,19 +75,22 @@ def _claim(active_run: RunHandle, hosts: Sequence[str]) -> dict[str, Result]:
 
 
 def _list_actions(
-    active_run: RunHandle, history: RunHistory, target: Target, keeps: Sequence[Keep] | None
+    active_run: RunHandle, history: RunHistory, target: Target, verdicts: Sequence[Verdict] | None
 ) -> list[Action]:
     """Return the commands that clean one host. They skip the wrapper, which needs free space for its records.
 
     If the run was closed without some hosts, they still have its lock. A halted run has all its locks.
-    ``keeps`` is None if the responder wants nothing kept.
+    ``verdicts`` is None if the responder wants nothing kept.
     """
     may_be_locked = history.closed or history.status == RunStatus.HALTED
     unlock = active_run.procedure.lock_step.undo(target) if may_be_locked and _has_lock(active_run, target) else ()
-    names_to_keep = KEEP_NOTHING if keeps is None else [keep.name for keep in keeps if keep.host == target.name]
+    names_to_remove: Sequence[str] = REMOVE_EVERYTHING
+    if verdicts is not None:
+        on_host = (verdict for verdict in verdicts if verdict.host == target.name)
+        names_to_remove = [verdict.name for verdict in on_host if isinstance(verdict.ground, Evidence)]
     return [
         *(replace(command, skips_wrapper=True) for command in unlock if isinstance(command, Command)),
-        *active_run.procedure.sweep(target, names_to_keep),
+        *active_run.procedure.sweep(target, names_to_remove),
     ]
 
 
@@ -96,19 +99,20 @@ def _list_discarding_actions(active_run: RunHandle, history: RunHistory) -> dict
     keeping_hosts = {kept.host for kept in history.kept}
     nodes = [node for node in active_run.plan.nodes if node.name in keeping_hosts]
     targets = [Target(active_run.plan, active_run.inputs, node) for node in nodes]
-    return {target.name: [*active_run.procedure.sweep(target, KEEP_NOTHING)] for target in targets}
+    return {target.name: [*active_run.procedure.sweep(target, REMOVE_EVERYTHING)] for target in targets}
 
 
-def _list_kept_paths(history: RunHistory, keeps: Sequence[Keep], results: Mapping[str, Result]) -> list[KeptPath]:
+def _list_kept_paths(history: RunHistory, verdicts: Sequence[Verdict], results: Mapping[str, Result]) -> list[KeptPath]:
     """Return what the cleaned hosts report as kept, and what an earlier `finish` has kept on the other hosts."""
     outputs = {host: result.out for host, result in results.items() if result.ok}
     kept_paths = [kept for kept in history.kept if kept.host not in outputs]
-    reasons = {(keep.host, keep.name): keep.reason for keep in keeps}
+    grounds = {(verdict.host, verdict.name): verdict.ground for verdict in verdicts}
     for host, output in outputs.items():
         for path in output.splitlines():
             name = posixpath.basename(path)
             if history.run_id in name:
-                reason = reasons.get((host, name), KeepReason.EARLIER_RUN)
+                ground = grounds.get((host, name), KeepReason.UNCOMPARED)
+                reason = ground if isinstance(ground, KeepReason) else KeepReason.EARLIER_RUN
                 kept_paths.append(KeptPath(host, printable(path), reason.value))
     return kept_paths
 

@@ -258,12 +258,12 @@ def _hidden_parent_dir(target: Target) -> str:
     return ""
 
 
-def remove_run_files(target: Target, names_to_keep: Sequence[str] = ()) -> Sequence[Command]:
-    """Return the commands of `finish`, which remove the run's directory and its hidden data directories.
+def remove_run_files(target: Target, names_to_remove: Sequence[str] = ()) -> Sequence[Command]:
+    """Return the commands of `finish`, which remove the run's directory, and the data directories that are named.
 
     The last command prints the paths of the directories that it has kept.
     """
     args = (*_data_and_wal_dirs(target), target.inputs.run, target.run_dir, _hidden_parent_dir(target))
-    kept = (" ".join(names_to_keep),) if names_to_keep else ()
-    argv = ("sh", "-c", scripts.SWEEP, "runbook", *args, *kept)
+    names = (" ".join(names_to_remove),) if names_to_remove else ()
+    argv = ("sh", "-c", scripts.SWEEP, "runbook", *args, *names)
     return [Command(argv, target.plan.timeouts.restore, skips_wrapper=True)]

@@ -71,7 +71,7 @@ class FakeDriver(Driver):
         for module in ("runbook.operate.consent.checking", "runbook.checks.runner"):
             everywhere(self.patch, f"{module}.inspect", inspect)
         everywhere(self.patch, "runbook.base.clock.RealClock", lambda: self.world)
-        self.patch.setattr(only_copies, "_keep_set_aside_data", keep_only_counted_data)
+        self.patch.setattr(only_copies, "_judge_set_aside_data", keep_only_counted_data)
         source_sha256 = approved_data.source_sha256
 
         def unless_made_up(plan, *more):

@@ -18,6 +18,7 @@ from runbook.guidance import host_facts, only_copies
 from runbook.guidance.engine_advice import EngineAdvice
 from runbook.model.edits import NO_EDITS, PROTECTS
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, GenerationOptions
+from runbook.model.kept_files import Evidence, KeepReason
 from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
 from runbook.model.services import API_AND_CONTROLLERS, ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -143,9 +144,11 @@ class MemoryJournal(Journal):
         return self.joined
 
 
-def keep_only_counted_data(history, *, is_back, keep=only_copies._keep_set_aside_data):
+def keep_only_counted_data(history, generation, host, judge=only_copies._judge_set_aside_data):
     """The fake hosts have no databases to count in. A test that is about the count gives the run one."""
-    return keep(history, is_back=is_back) if history.set_aside_writes else ()
+    ground = judge(history, generation, host)
+    is_only_uncounted = ground is KeepReason.UNCOMPARED and not generation.set_aside_writes
+    return Evidence.NOTHING_LOST if is_only_uncounted else ground
 
 
 @dataclass
@@ -201,7 +204,10 @@ class Simulation:
             engine = self.engine(injector, without, tuple(accepting))
             if what == "finish":
                 self.world.finishing = True
-                with mock.patch.object(only_copies, "_keep_set_aside_data", keep_only_counted_data):
+                with (
+                    mock.patch.object(only_copies, "_judge_set_aside_data", keep_only_counted_data),
+                    mock.patch.object(only_copies, "judge_directories", self.judge_directories),
+                ):
                     engine.operation.remove_run(accept=accept)
             elif what in ("backward", "restored"):
                 engine.roll_back(OLD_DATA if what == "backward" else RESTORED_DATA, "asked")
@@ -343,6 +349,11 @@ class Simulation:
             return [f"the transactions {sorted(missing)} of the edits were not applied"]
         unwritten = replay(self.lines).unwritten_transactions
         return [f"the journal has {unwritten} as the unwritten edits"] if count and unwritten != () else []
+
+    def judge_directories(self, history, judge=only_copies.judge_directories):
+        """The verdicts of `finish`. A simulation's journal lacks the first line, which names the run and its nodes."""
+        header = {"nodes": [node.name for node in self.plan.nodes], **history.header}
+        return judge(replace(history, run_id=RUN, header=header))
 
     def after_finish(self) -> list[str]:
         """What ``finish`` leaves, which must be nothing."""

@@ -224,12 +224,14 @@ def test_discarding_the_kept_files_spares_those_of_a_node_that_has_only_now_retu
 @pytest.mark.parametrize(
     ("with_m3", "created", "keeping_hosts"),
     [
-        pytest.param(build_count(100, "m3"), 100, [], id="its data is compared"),
+        pytest.param(build_count(20, revision=90), 20, [], id="it was behind"),
+        pytest.param(build_count(20, "m3", revision=90), 20, [], id="it has what the others had"),
+        pytest.param(build_count(100, "m3", revision=170), 100, ["m3"], id="it has objects that nobody could see"),
         pytest.param(UNREAD, 20, ["m3"], id="its data cannot be read"),
     ],
 )
 def test_a_member_that_returns_is_counted(responder, with_m3, created, keeping_hosts):
-    set_counts(responder, build_count(20), with_m3)
+    set_counts(responder, build_count(20, revision=90), with_m3)
     responder.silent = {"m3"}
     responder.restore("--without", "m3")
     responder.silent = set()

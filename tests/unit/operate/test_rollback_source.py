@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from runbook.base.errors import Refused, RunbookError, UsageError
-from runbook.guidance import only_copies, run_commands
+from runbook.guidance import run_commands
 from runbook.model.generation import OLD_DATA, GenerationOptions
+from runbook.model.kept_files import KeepReason
 from runbook.operate.rollback import RollbackOptions, _require_usable_source
 from runbook.procedures.replay import replay
 from tests.support.driver.in_process import pretend_typed
@@ -48,7 +49,8 @@ def list_offered_verbs(simulation):
 
 
 def list_keeping_hosts(simulation):
-    return [keep.host for keep in only_copies.list_keeps(replay(simulation.lines))]
+    verdicts = simulation.judge_directories(replay(simulation.lines))
+    return [verdict.host for verdict in verdicts if verdict.ground is KeepReason.NOT_BROUGHT_BACK]
 
 
 def test_a_wiped_node_is_left_out_and_all_figures_are_journalled(simulation):

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from runbook.model.kept_files import KEEP_NOTHING
+from runbook.model.kept_files import REMOVE_EVERYTHING
 from runbook.procedures.etcd import scripts
 from runbook.procedures.etcd.repair import scripts as repair_scripts
 
@@ -23,7 +23,7 @@ def create_kept_directory(parent, file):
 
 @pytest.mark.parametrize(
     ("names", "is_kept"),
-    [pytest.param((), True, id="a plain finish"), pytest.param(KEEP_NOTHING, False, id="with --discard-kept")],
+    [pytest.param((), True, id="a plain finish"), pytest.param(REMOVE_EVERYTHING, False, id="with --discard-kept")],
 )
 def test_a_data_directory_that_was_set_aside_whole_is_kept_with_what_it_contains(tmp_path, names, is_kept):
     old = tmp_path / ".second.old"
@@ -38,3 +38,13 @@ def test_a_repair_moves_a_kept_log_out_of_the_directory_that_etcd_deletes(tmp_pa
     create_kept_directory(wal, "0.wal")
     run_script(repair_scripts.SET_ASIDE, data, wal, data / ".second.1.old", tmp_path / "marker")
     assert (data / ".first.old/wal/0.wal").read_text() == "the only copy"
+
+
+def test_data_is_removed_only_if_it_is_named(tmp_path):
+    for ending in ("old", "back-1.old", "discarded", "open-7.old", "restored", "back-1.source"):
+        (tmp_path / f".run.{ending}").mkdir()
+        (tmp_path / f".run.{ending}/db").touch()
+    output = run_script(scripts.SWEEP, tmp_path, "", "run", tmp_path / "work/run", "", ".run.old")
+    kept = {str(tmp_path / f".run.{ending}") for ending in ("back-1.old", "discarded", "open-7.old")}
+    assert set(output.split()) == kept
+    assert set(map(str, tmp_path.iterdir())) == kept

@@ -21,9 +21,9 @@ ON_FRESH_HOSTS = Procedure(
     steps=STEPS,
     probe_may_swap_back=probe_may_roll_back,
     probe_may_begin_generation=probe_may_restore_old_data,
-    sweep=lambda target, names_to_keep: [
+    sweep=lambda target, names_to_remove: [
         *([new_machine.remove_hidden(target)] if target.runs_service(ETCD) else []),
-        *data.remove_run_files(target, names_to_keep),
+        *data.remove_run_files(target, names_to_remove),
     ],
     probe_snapshot_staged=probe_snapshot_staged,
     outage_questions=OUTAGE_QUESTIONS,

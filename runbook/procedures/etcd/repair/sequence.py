@@ -199,9 +199,9 @@ def build_procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked:
     )
 
 
-def _remove_run_files(target: Target, names_to_keep: Sequence[str]) -> list[Command]:
+def _remove_run_files(target: Target, names_to_remove: Sequence[str]) -> list[Command]:
     retire = [replace(editor(target).retire(), skips_wrapper=True)] if is_node(target) else []
-    return [*retire, *data.remove_run_files(target, names_to_keep)]
+    return [*retire, *data.remove_run_files(target, names_to_remove)]
 
 
 def _is_member_after_repair(target: Target) -> bool:
