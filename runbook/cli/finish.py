@@ -9,10 +9,11 @@ from runbook.base.errors import RunbookError
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import OUTPUT, RUN, YES
-from runbook.cli.output import listener_for, show_run_result
+from runbook.cli.output import listener_for, show_result_without_run, show_run_result
 from runbook.guidance import explanation, run_selection
 from runbook.operate.finish import FinishOptions
 from runbook.operate.finish import finish as finish_run
+from runbook.operate.wrap_up import discarding
 from runbook.stores.copying import shared_copy
 
 _COPIES_REMOVED = "this machine's encrypted copies of the hosts' data were removed"
@@ -34,9 +35,17 @@ def finish(run: str | None, accept: bool, discard_kept: bool, yes: bool, output:
     that this run left in place. If a host fails that check, nothing is removed.
 
     Files that may be the only copy of something that nobody has agreed to lose are kept on their hosts, and the result
-    names them. One example is old data that is too damaged to be compared with the snapshot.
+    names them. One example is old data that is too damaged to be compared with the snapshot. If a plan has no
+    open run, `runbook finish PLAN --discard-kept` removes what its closed runs have kept, from any machine.
     """
     process.outlive_terminal()
+    plan = run_selection.load_named_plan(run) if discard_kept else None
+    if plan and discarding.has_only_kept_data_here(plan):
+        removed = discarding.discard_kept_data(plan, build_confirmer(yes))
+        lines = discarding.describe(removed, "was removed from") or [f"the closed runs of {plan.name} keep no data"]
+        paths = [{"host": host, "path": kept.path} for host, directories in removed.items() for kept in directories]
+        show_result_without_run("\n".join(lines), output, kept=[], removed=paths)
+        return
     try:
         selected_run = run_selection.select_run(run, "finish")
     except RunbookError as error:

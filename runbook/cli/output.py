@@ -56,9 +56,9 @@ def show_run_result(outcome: Outcome, output: str, status_text: str = "") -> Non
         _print_result(f"{as_json(first_event())}\n{as_json(result)}")
 
 
-def show_nothing_to_do(message: str, output: str) -> None:
-    """Print the result of a command that has started no run, because there was nothing to do."""
-    result = {"event": "result", "exit_code": 0, "note": message, "message": message}
+def show_result_without_run(message: str, output: str, **fields: object) -> None:
+    """Print the result of a command that has needed no run. JSON also has the ``fields``."""
+    result = {"event": "result", "exit_code": 0, "note": message, "message": message, **fields}
     _print_result(f"{as_json(first_event())}\n{as_json(result)}" if output == "json" else visible(message))
 
 

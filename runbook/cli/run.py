@@ -16,7 +16,7 @@ from runbook.base.text import visible
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import IGNORE_CHECK, OUTPUT, PAUSE_AT, PLAN, SKIP_STEP, SNAPSHOT, WITHOUT, YES
-from runbook.cli.output import listener_for, show_nothing_to_do, show_run_result
+from runbook.cli.output import listener_for, show_result_without_run, show_run_result
 from runbook.cli.preview import show_preview
 from runbook.guidance import later_refusal
 from runbook.model.plan import Plan
@@ -124,7 +124,7 @@ def run_plan(
         consent = None if yes or approve is not None else _build_question(loaded_plan, prepared)
         outcome = start_run(prepared, lambda: listener_for(output), consent, yes=yes)
     if isinstance(outcome, NoRunNeeded):
-        show_nothing_to_do(outcome.explanation, output)
+        show_result_without_run(outcome.explanation, output)
     else:
         show_run_result(outcome, output)
 

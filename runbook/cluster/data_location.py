@@ -7,10 +7,11 @@ The data then looks lost or empty although it may be whole, and new data would l
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from runbook.base.shell import Script, load
 from runbook.base.text import printable
+from runbook.base.untrusted import parse_digits
 from runbook.cluster import mounts, repair_files
 from runbook.cluster.commands import script
 from runbook.cluster.host_config import MemberConfig
@@ -19,7 +20,8 @@ from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result
 
-LOOK = Script("data_location.LOOK", mounts.FUNCTIONS + load(__file__, "data_location"))
+OPEN_DATABASES = load(__file__, "open_databases")
+LOOK = Script("data_location.LOOK", mounts.FUNCTIONS + OPEN_DATABASES + load(__file__, "data_location"))
 _PEER_PORT = 2380
 
 
@@ -29,6 +31,10 @@ class OpenDatabase:
 
     link: str
     path: str
+    bytes_to_save: int = 0
+    """The size of etcd's open files, if the database would end with the process; else 0."""
+    free_bytes: int = 0
+    """The room for them beside the data directory."""
 
     def __str__(self) -> str:
         return f"the running etcd has {self.path} open, which is not the file that its data directory has"
@@ -67,6 +73,11 @@ def parse_location(result: Result, member: MemberConfig | None = None) -> DataLo
                 uses_data_directory = True
             case ["open", link, path, "other"] if re.fullmatch(r"/proc/\d+/fd/\d+", link):
                 other_database = OpenDatabase(link, path)
+            case ["only", size, blocks, block_size] if other_database:
+                size_bytes, block_count, block_bytes = (
+                    parse_digits(word, 20) or 0 for word in (size, blocks, block_size)
+                )
+                other_database = replace(other_database, bytes_to_save=size_bytes, free_bytes=block_count * block_bytes)
             case ["database"]:
                 has_database = True
     off_volume = _find_flag_off_volume(member, uses_data_directory) if member else ""

@@ -28,16 +28,22 @@ from runbook.runs.run_history import RunHistory
 
 def judge_directories(history: RunHistory) -> list[Verdict]:
     """Return a verdict on each directory that the run may have set aside. A host need not have all of them."""
+    judge = _judge_repair if history.repairs else _judge_restore
+    # A repair leaves the manifests that it has parked in the kubelet's directory, so it never needs its copies.
     half_way = [] if history.repairs else _list_nodes_left_half_way(history)
-    verdicts = []
-    for host in history.header.get("nodes", ()):
-        # A repair leaves the manifests that it has parked in the kubelet's directory, so it never needs its copies.
-        grounds: dict[str, Evidence | KeepReason] = {f"{history.run_id}{MANIFESTS_ENDING}": Evidence.NOT_NEEDED}
-        if host in history.members:
-            grounds.update(_judge_repair(history, host) if history.repairs else _judge_restore(history, host))
-        for name, ground in grounds.items():
+    verdicts = [Verdict(host, f"{history.run_id}{MANIFESTS_ENDING}", KeepReason.LEFT_HALF_WAY) for host in half_way]
+    for host in history.members:
+        for name, ground in judge(history, host):
             verdicts.append(Verdict(host, name, KeepReason.LEFT_HALF_WAY if host in half_way else ground))
     return verdicts
+
+
+def list_removable(run_id: str, verdicts: Sequence[Verdict], host: str) -> list[str]:
+    """Return the names that `finish` may remove on a host. Copies of manifests are no data, and need no evidence."""
+    grounds = {verdict.name: verdict.ground for verdict in verdicts if verdict.host == host}
+    names = [name for name, ground in grounds.items() if isinstance(ground, Evidence)]
+    manifests = f"{run_id}{MANIFESTS_ENDING}"
+    return names if manifests in grounds else [*names, manifests]
 
 
 def _judge_repair(history: RunHistory, host: str) -> Iterator[tuple[str, Evidence | KeepReason]]:

@@ -262,8 +262,13 @@ def select_by_plan(plan: Plan, verb: str) -> Run:
     newest = next(list_runs_of_plan(plan), None)
     if newest and _has_work_after_closing(newest, verb):
         return newest.run
+    raise no_open_run_error(plan)
+
+
+def no_open_run_error(plan: Plan) -> UsageError:
+    """Return the error for a command that needs an open run of the plan on this machine."""
     file = shlex.quote(str(plan.file))
-    raise UsageError(
+    return UsageError(
         f"{plan.file} has no open run on this machine",
         reference="no-run-known",
         facts="nothing was changed",

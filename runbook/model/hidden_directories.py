@@ -37,3 +37,8 @@ class HiddenDirectory(Enum):
 def repair_tag(run_id: str, entry_index: int) -> str:
     """Return the tag of the directory into which this entry of a repair plan moves a member's data."""
     return f"{run_id}.{entry_index + 1}"
+
+
+def open_database_prefix(run_id: str) -> str:
+    """Return how the name begins under which a running etcd's database is saved. Its process ID and ``.old`` follow."""
+    return f".{run_id}.open-"

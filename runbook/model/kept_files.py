@@ -24,8 +24,6 @@ class Evidence(Enum):
     """A rollback has read it, and the cluster has all of its writes again."""
     NEVER_SERVED = auto()
     """It was restored from a snapshot, and no client could write to it."""
-    NOT_NEEDED = auto()
-    """It has only copies of manifests, and its node was not left half-way."""
 
 
 class KeepReason(StrEnum):
@@ -70,3 +68,12 @@ class KeptPath:
     host: str
     path: str
     reason: str
+
+
+@dataclass(frozen=True)
+class KeptDirectory:
+    """A directory that its marker on a host shows as kept for a run, since ``age`` seconds."""
+
+    path: str
+    run: str
+    age: int

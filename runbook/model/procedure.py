@@ -66,6 +66,10 @@ class Procedure:
     """Asks the host that made a generation's snapshot for its SHA-256, its size and its status."""
     probe_data_is_from_this_run: Callable[[Target], Probe] = lambda _: EMPTY_PROBE
     """No later run has put other data in place."""
+    list_swaps: Callable[[Target], Command] = lambda _: Command(("false",), changes=False)
+    """Prints a path for each run that has put data in place on the host. The path ends with that run's ID."""
+    probe_serving_any_data: Callable[[Target], Probe] = lambda _: EMPTY_PROBE
+    """Asked instead of ``probe_serving`` if a later run has put other data in place."""
     probe_place_is_kept: Callable[[Target], Probe] = lambda _: EMPTY_PROBE
     """Asked of each member before a node catches up. Only a "no" with the code ``PLACE_LOST`` keeps that node out."""
     past_participle: str = "restored"

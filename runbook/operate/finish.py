@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from runbook.base.errors import UsageError
+from runbook.base.errors import RunbookError, UsageError
 from runbook.base.layout import Screen
 from runbook.base.text import listed, visible
 from runbook.guidance import explanation, only_copies, own_steps, preconditions
@@ -21,6 +21,7 @@ from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
 from runbook.operate.session import Session, open_engine
 from runbook.operate.undelete import deleted_copies
+from runbook.operate.wrap_up import discarding, replaced_run
 from runbook.operate.wrap_up.ended_elsewhere import close_if_ended_elsewhere
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
@@ -57,9 +58,12 @@ def finish(run: runs.Run, options: FinishOptions, confirm: Callable[[str], None]
         try:
             preconditions.require_finishable(history, run.id, accept=options.accept)
         except UsageError as refusal:
-            if refusal.reference == "other-version" or not close_if_ended_elsewhere(run, journal, history):
+            if refusal.reference == "other-version":
                 raise
-            return NothingToDo(replay(journal.lines), preconditions.NoWork.ENDED_ELSEWHERE)
+            if close_if_ended_elsewhere(run, journal, history):
+                return NothingToDo(replay(journal.lines), preconditions.NoWork.ENDED_ELSEWHERE)
+            if not _needs_no_acceptance(run, history):
+                raise
         plan, _ = load_plan_and_inputs(run, history)
 
     # The notices are not part of the question, because --yes skips that.
@@ -83,6 +87,15 @@ def finish(run: runs.Run, options: FinishOptions, confirm: Callable[[str], None]
     for note in deleted_copies.release_copies(plan, history):
         print(note, file=sys.stderr)
     return Finished(history)
+
+
+def _needs_no_acceptance(run: runs.Run, history: RunHistory) -> bool:
+    """Return True if only ``--accept`` is missing, and a later restore has made the run's unfinished work pointless."""
+    try:
+        preconditions.require_finishable(history, run.id, accept=True)
+        return bool(replaced_run.ask_for_successor(*load_plan_and_inputs(run, history), history))
+    except RunbookError:  # without the hosts' word, the refusal stands
+        return False
 
 
 def _wrap(text: str) -> str:
@@ -110,7 +123,7 @@ def _list_notices(history: RunHistory, options: FinishOptions) -> list[str]:
 
 def _format_question(plan: Plan, history: RunHistory, options: FinishOptions) -> str:
     if history.closed and not history.closed_without:
-        return "Remove these files, although they may be the only copy? This cannot be undone."
+        return discarding.QUESTION
     keeps = [verdict for verdict in only_copies.judge_directories(history) if isinstance(verdict.ground, KeepReason)]
     if had_no_data(history):  # the hosts have only empty directories, which `finish` removes
         keeps = [keep for keep in keeps if keep.ground is KeepReason.LEFT_HALF_WAY]

@@ -20,14 +20,17 @@ from runbook.guidance.ignored_checks import OPTION, require_ignorable
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
 from runbook.model.plan import Plan
+from runbook.model.step import RunInputs
+from runbook.model.transport import Hosts
 from runbook.operate.consent.assessment import ask_before_continuing, connect_and_assess
 from runbook.operate.consent.discarded_writes import assess_rollback
-from runbook.operate.consent.prompt import Consent, name_cluster_and_run
+from runbook.operate.consent.prompt import Assessment, Consent, name_cluster_and_run
 from runbook.operate.nodes import changed_manifests
 from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
 from runbook.operate.own_steps import script_directory
 from runbook.operate.session import Session, open_engine
+from runbook.operate.wrap_up import replaced_run
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
 from runbook.runs import local_checks
@@ -143,7 +146,7 @@ def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, c
     was_served_by_revival = history.was_revived and history.may_have_served and not history.is_on_fresh_hosts
     if consent.ask and (history.is_data_exposed or was_served_by_revival) and not is_same_direction:
         plan, inputs = load_plan_and_inputs(run, history)
-        assessor = partial(assess_rollback, source_host=options.generation_options.source_host)
+        assessor = partial(_assess_own_data, source_host=options.generation_options.source_host)
         assess = partial(connect_and_assess, assessor, plan, inputs, history, options.without)
         assessment = assess()
         consent.request(replace(assessment, question=lambda: "\n".join([assessment.question(), *warning_rows])))
@@ -154,6 +157,12 @@ def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, c
     else:
         for warning in warnings:
             terminal.warn(warning)
+
+
+def _assess_own_data(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts, source_host: str) -> Assessment:
+    """Return the stakes of the rollback. Raises Refused, so that nobody is asked about a rollback that cannot begin."""
+    replaced_run.require_own_data(plan, inputs, history, hosts)
+    return assess_rollback(plan, inputs, history, hosts, source_host)
 
 
 def _format_empty_machines_question(history: RunHistory) -> str:

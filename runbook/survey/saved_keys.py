@@ -9,6 +9,7 @@ from runbook.cluster.identity import Setup
 from runbook.cluster.member_database import StoredMember
 from runbook.members.recovery.note_texts import PassedOver
 from runbook.model import plan
+from runbook.model.kept_files import KeptDirectory
 from runbook.supervisors import observation
 from runbook.survey.facts import (
     Facts,
@@ -30,6 +31,7 @@ FORMS: Forms = {
     Facts: Form("hosts not_checked etcd kubeadm_version line blockers", when_set="overloads"),
     HostFacts: Form(
         "place machine disks kubelet services logged certificates member api routes requests nodes usage former",
+        when_set="kept",
         left_out="setup roster registered kubeadm data named_file secrets backups inventory unseen overload",
     ),
     certificates.Certificates: Form("now files not_renewable", when_set="not_links"),
@@ -87,6 +89,7 @@ FORMS: Forms = {
         "hostname addresses clock memory memory_available swap_on swap_at_boot kernel_log keepalived_ips",
         when_set="kube_vip_addresses",
     ),
+    KeptDirectory: Form("path run age"),
     machine.Disks: Form("disks database former"),
     machine.FileSystem: Form("use directory mount size free inodes free_inodes read_only error device number"),
     machine.DatabaseFile: Form("directory size ago"),

@@ -14,6 +14,10 @@ from runbook.runs.run_history import RunHistory
 from runbook.view.status import needs_a_process
 
 EMPTY_CELL = "-"
+KEPT_DATA_HINT = (
+    "Kept data contains the cluster's Secrets. `runbook status RUN` shows where it is, and "
+    "`runbook finish RUN --discard-kept` removes it."
+)
 HOSTS_NOT_ASKED = (
     "This list shows only this machine's journals. If a colleague has taken over a run, its outage may have ended. "
     "To ask the hosts, type `runbook status PLAN`."
@@ -39,6 +43,8 @@ def build_row(history: RunHistory, *, is_running: bool) -> RunRow:
     state = history.display_status
     if history.is_unsigned:
         state += ", unsigned (0.1.0)"
+    if keeping_hosts := dict.fromkeys(kept.host for kept in history.kept):
+        state += f", keeps data on {', '.join(keeping_hosts)}"
     if is_running:
         state += ", running now"
     elif history.superseded_at and not history.is_outdated:

@@ -77,7 +77,7 @@ LOOKS = {
     "foreign files": Look("directory_content", "~/data", "foreign"),
     "a mount point": Look("data_directories", "/proc", "mounted"),
     "owners": Look("owners_of_parents", "~/link", "/manifests"),
-    "an unmounted disk": Look("mounts data_location", "~/data ~/data 1 ~", "unmounted"),
+    "an unmounted disk": Look("mounts open_databases data_location", "~/data ~/data 1 ~", "unmounted"),
     "stored members": Look("member_database", "~/data/member/snap/db", "192.0.2.7|late"),
     "listed members": Look("member_lists", '- URL - - - echo "peerURLs":["https://192.0.2.7:2380"]', "192.0.2.7"),
     "another cluster": Look("repair/scripts/identity compare_cluster", "~/none ~/lock etcdctl", "kvs", code=4),

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
+from runbook.base.pasting import format_command
 from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.facts.host import CONFIG, member_configs
@@ -17,6 +18,7 @@ from runbook.model import data_directories
 from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.finding import ADVICE_FOR_LATER, EARLIER_RUN_DATA, NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Rank
 from runbook.model.hidden_directories import HiddenDirectory
+from runbook.model.host_lock import plan_name_in
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 
@@ -93,7 +95,7 @@ class DataDirectory(Check, id="DataDirectory"):
             elif plan.repair or inputs.generation.is_rollback:
                 yield self.ok(node.name, "the data can be set aside")
             else:
-                yield from self._judge_content(node, inputs, directories)
+                yield from self._judge_content(plan, node, inputs, directories)
 
     def _find_obstacles(self, node: Node, directory: _Directory) -> Iterator[str]:
         if "other" in directory.facts:
@@ -112,7 +114,9 @@ class DataDirectory(Check, id="DataDirectory"):
         ):
             yield f"the WAL directory {directory.path} is inside {node.paths.data_dir}/member, which the run replaces"
 
-    def _judge_content(self, node: Node, inputs: RunInputs, directories: Sequence[_Directory]) -> Iterator[Finding]:
+    def _judge_content(
+        self, plan: Plan, node: Node, inputs: RunInputs, directories: Sequence[_Directory]
+    ) -> Iterator[Finding]:
         data_directory, *_ = directories
         has_member = "member" in data_directory.facts
         missing = [directory.path for directory in directories if "directory" not in directory.facts]
@@ -130,21 +134,21 @@ class DataDirectory(Check, id="DataDirectory"):
         runs = dict.fromkeys(leftover["run"] for leftover in leftovers if leftover)
         earlier_runs = [run for run in runs if run != inputs.run]
         if earlier_runs:
-            commands = "; ".join(_format_removal(run, directories) for run in earlier_runs)
+            commands = "; ".join(dict.fromkeys(_format_removal(plan, run, directories) for run in earlier_runs))
             saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(earlier_runs)}"
-            do = (
-                "remove this data when you no longer need it. "
-                f"If this restore has run by then, add --accept to the command: {commands}"
-            )
+            do = f"once this restore is finished, remove this data if you no longer need it: {commands}"
             yield self.warns(node.name, saw, do, EARLIER_RUN_DATA, rank=Rank.MINOR)
         elif not missing and has_member:
             yield self.ok(node.name, "; ".join(map(_describe_directory, directories)))
 
 
-def _format_removal(run: str, directories: Sequence[_Directory]) -> str:
+def _format_removal(plan: Plan, run: str, directories: Sequence[_Directory]) -> str:
     """Return the command that removes an earlier run's data. A plain `finish` does nothing for a closed run."""
     is_kept = any(run in name for directory in directories for name in directory.kept)
-    return f"runbook finish {run} --discard-kept" if is_kept else f"runbook finish {run}"
+    if not is_kept:
+        return f"runbook finish {run}"
+    is_of_plan = plan_name_in(run) == plan.name  # a plan's file works on any machine, and a run's ID only on its own
+    return format_command(t"runbook finish {str(plan.file) if is_of_plan else run} --discard-kept")
 
 
 def _describe_directory(directory: _Directory) -> str:

@@ -1,10 +1,10 @@
-"""Check that etcd's disk is mounted, and that no disk to which a run writes is read-only or failing."""
+"""Check that etcd's disk is mounted, that its open database can be saved, and that no disk of a run is failing."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.base.text import listed
+from runbook.base.text import listed, size
 from runbook.checks import concerns
 from runbook.checks.facts.host import DISKS, directories_to_write
 from runbook.checks.surveyed import Surveyed
@@ -35,7 +35,7 @@ class DataDisk(Check, id="DataDisk"):
         return not concerns.may_start_etcd(plan, plan.node(unknown.host))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Ask for /etc/fstab, the mount units, and the database that the running etcd has open."""
+        """Ask for /etc/fstab and the mount units."""
         return [data_location.location_question(target.node)] if is_member(target) else ()
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -66,12 +66,45 @@ class DataDisk(Check, id="DataDisk"):
             )
             is_spare = location.has_database and not mount.at_boot
             yield (self.warns if is_spare else report)(node.name, saw, do)
-        if location.running_on and is_needed:
-            do = (
-                "that file is lost when etcd stops, unless it is in another directory on the host; "
-                "if you need its data, `runbook triage` shows how to save it"
-            )
-            yield self.warns(node.name, str(location.running_on), do)
+
+
+class OpenDatabase(Check, id="OpenDatabase"):
+    """A database that exists only in a running etcd can be saved before that etcd is stopped."""
+
+    rank = Rank.DATA
+    advice = "Free space on the disk of etcd's data directory. Do not stop or restart etcd meanwhile."
+    if_ignored = "stopping etcd destroys its database, which may be the only copy of the newest writes"
+
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
+        """Return True, because the command that stops etcd looks again, and refuses to lose the database."""
+        return True
+
+    def host_commands(self, target: Target) -> Sequence[Command]:
+        """Ask for the database that the running etcd has open, and for the room to save it."""
+        if not (is_member(target) and concerns.handles_etcd(target.plan, target.node)):
+            return ()
+        return [data_location.location_question(target.node)]
+
+    def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Report an etcd whose database is not in its data directory, and block if there is no room to save it."""
+        for node, (result,) in hosts_that_answered(answers, plan.members):
+            location = data_location.parse_location(result)
+            if location.running_on:
+                yield self._judge_database(node, location.running_on)
+            elif not location.unknown:
+                yield self.ok(node.name, "no database was found that exists only in a running etcd")
+
+    def _judge_database(self, node: Node, database: data_location.OpenDatabase) -> Finding:
+        needed = 2 * database.bytes_to_save  # the copy from before the stop stays until the one from after it is whole
+        if not needed:
+            do = "the run leaves that file where it is; if you need its data, `runbook triage` shows how to restore it"
+            return self.warns(node.name, str(database), do)
+        saw = f"{database}, and which would end with that process"
+        if database.free_bytes >= needed:
+            do = "do not stop or restart etcd yourself: the run saves that database before it stops etcd"
+            return self.warns(node.name, saw, do)
+        saw += f"; saving it needs {size(needed)}, and {size(database.free_bytes)} is free"
+        return self.blocks(node.name, saw, f"free space for {node.paths.data_dir}, and do not stop etcd meanwhile")
 
 
 def _can_do_without(plan: Plan, names: set[str]) -> bool:

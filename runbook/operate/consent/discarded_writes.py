@@ -20,19 +20,15 @@ from runbook.comparison.count import LossCount
 from runbook.comparison.protection.remaining import REDUCED_BY_EDITS
 from runbook.comparison.stamps import Stamps
 from runbook.comparison.summary import summarize
-from runbook.engine.probing import ask_once
 from runbook.guidance.stakes import accepted_stakes, latest_stakes
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.plan import Plan
-from runbook.model.reason import NO_ANSWER_IN_TIME
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
-from runbook.model.states import ProbeVerdict, answers_with
 from runbook.model.step import Effect, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.operate.consent.prompt import Assessment, name_cluster_and_run
 from runbook.operate.late_rollback.rollback_source import read_set_aside_keys
 from runbook.procedures.kept_data import read_restored_revision
-from runbook.procedures.registry import procedure_of_run
 from runbook.runs.run_history import RunHistory
 from runbook.view.preview.changed_objects import format_counts, list_hazard_rows, list_urgent_advice
 from runbook.view.preview.stakes import OBJECTS_LABEL_WIDTH, SummaryRow, format_hazards, format_rows
@@ -88,18 +84,7 @@ def assess_rollback(
     ``source_host`` is the member whose data returns, if that is decided.
     """
     writes = count_discarded(plan, inputs, history, hosts, source_host)
-    if writes.revisions and _is_data_replaced(plan, inputs, history, hosts):
-        writes = replace(writes, revisions=None)  # The difference would include the bump of that later restore.
     return _assess(plan, inputs, history, writes)
-
-
-def _is_data_replaced(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> bool:
-    """Return True if a host says that other data has replaced the data of the newest generation in ``history``."""
-    inputs = replace(inputs, generation=history.generation)
-    probe = procedure_of_run(history.header).probe_data_is_from_this_run
-    probes = {node.name: probe(Target(plan, inputs, node)) for node in plan.members if node.name not in inputs.absent}
-    objections = answers_with(ask_once(hosts, probes), ProbeVerdict.NO)
-    return any(not answer.find_reason(NO_ANSWER_IN_TIME) for answer in objections.values())
 
 
 def _assess(plan: Plan, inputs: RunInputs, history: RunHistory, writes: DiscardedWrites) -> Assessment:

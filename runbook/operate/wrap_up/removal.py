@@ -16,7 +16,7 @@ from runbook.engine.run_handle import RunHandle
 from runbook.guidance import next_steps, only_copies, run_commands
 from runbook.guidance.before_the_run import had_no_data
 from runbook.model.events import Event
-from runbook.model.kept_files import REMOVE_EVERYTHING, Evidence, KeepReason, KeptPath, Verdict
+from runbook.model.kept_files import REMOVE_EVERYTHING, KeepReason, KeptPath, Verdict
 from runbook.model.plan import Node
 from runbook.model.run_status import RunStatus
 from runbook.model.states import NOT_BEGUN, HostAnswer, ProbeVerdict, describe_command_failure, describe_objections
@@ -24,6 +24,7 @@ from runbook.model.step import Action, Command, Effect, Result, Scope, Target
 from runbook.model.transport import CLAIM_NOT_RECORDED
 from runbook.model.trouble import HostFailureCause
 from runbook.operate.nodes import changed_manifests, workers
+from runbook.operate.wrap_up.replaced_run import find_successor
 from runbook.runs.entries import HostCommand
 from runbook.runs.run_history import RunHistory
 from runbook.supervisors.registry import supervisor
@@ -86,8 +87,7 @@ def _list_actions(
     unlock = active_run.procedure.lock_step.undo(target) if may_be_locked and _has_lock(active_run, target) else ()
     names_to_remove: Sequence[str] = REMOVE_EVERYTHING
     if verdicts is not None:
-        on_host = (verdict for verdict in verdicts if verdict.host == target.name)
-        names_to_remove = [verdict.name for verdict in on_host if isinstance(verdict.ground, Evidence)]
+        names_to_remove = only_copies.list_removable(target.inputs.run, verdicts, target.name)
     return [
         *(replace(command, skips_wrapper=True) for command in unlock if isinstance(command, Command)),
         *active_run.procedure.sweep(target, names_to_remove),
@@ -215,6 +215,9 @@ def _require_serving(
     answers = ask_until(active_run.hosts, probes, active_run.clock)
     observations = {host: str(answer) for host, answer in answers.items()}
     not_serving = {host: answer for host, answer in answers.items() if not answer.is_yes}
+    if not_serving and (successor := find_successor(active_run.hosts, active_run.plan, active_run.inputs, history)):
+        print(f"{successor} has replaced this run's data, and its cluster serves.", file=sys.stderr)
+        return
     is_refused = bool(not_serving) and not accept
     accepted_earlier = {} if is_refused else dict(_hosts_accepted_as_not_serving(history))
     is_accepted = not is_refused and bool(accepted_earlier or not_serving)
@@ -237,7 +240,7 @@ def _require_data_of_this_run(active_run: RunHandle, nodes: Sequence[Target]) ->
         return
     accept = f"runbook finish {active_run.inputs.run} --accept"
     raise Halted(
-        f"this run's data on {listed(answers)} was replaced by a later restore, or removed",
+        f"this run's data on {listed(answers)} was replaced or removed, and no later restore serves",
         reference="cluster-not-serving",
         facts="nothing was removed",
         meaning=(

@@ -23,7 +23,7 @@ from runbook.checks.preflight.cluster_in_use import ClusterInUse
 from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
 from runbook.checks.preflight.data_directory import DataDirectory, Ownership
-from runbook.checks.preflight.data_disk import DataDisk, DisksWork
+from runbook.checks.preflight.data_disk import DataDisk, DisksWork, OpenDatabase
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.distribution import Distribution
@@ -142,6 +142,7 @@ PREFLIGHT = CheckList(
         SnapshotCa(),
         BackupsCluster(),
         DataDisk(),
+        OpenDatabase(),
         DataDirectory(),
         HostPath(),
         OldDirectory(),
@@ -197,6 +198,7 @@ BEFORE_LATE_ROLLBACK = CheckList(
         DiskSpace(),
         Quota(),
         DisksWork(),
+        OpenDatabase(),
         DataDirectory(),
         OtherJobs(),
         Clocks(),

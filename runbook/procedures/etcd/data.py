@@ -22,6 +22,7 @@ from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.services import ETCD
 from runbook.model.step import EMPTY_PROBE, Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import new_directory, scripts
+from runbook.stores import fork_records
 
 DATA_OUTPUT_DIR, WAL_OUTPUT_DIR = "/proc/self/fd/7/data", "/proc/self/fd/8/data"
 """Output directories of etcdutl. ``scripts.RESTORE`` holds them open, so that replacing them by name has no effect."""
@@ -256,6 +257,12 @@ def _hidden_parent_dir(target: Target) -> str:
     if target.plan.uses_new_directory and target.runs_service(ETCD):
         return data_directories.hidden_dirs_parent(target)
     return ""
+
+
+def list_swaps(target: Target) -> Command:
+    """Return the question for the runs that have put data in place. Each line is a path that ends with a run's ID."""
+    args = (target.node.paths.workspace, fork_records.host_directory(target.node))
+    return script(scripts.LATER_RUNS, *args, timeout=target.plan.timeouts.command, changes=False)
 
 
 def remove_run_files(target: Target, names_to_remove: Sequence[str] = ()) -> Sequence[Command]:

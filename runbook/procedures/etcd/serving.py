@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from runbook.cluster import etcd, member_view
 from runbook.cluster.clients import etcdctl
+from runbook.cluster.commands import judge_exit_code
 from runbook.cluster.member_view import bind_judge
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import EMPTY_PROBE, Probe, Result, Target, probe
@@ -45,6 +46,12 @@ def probe_serves_old(target: Target) -> Probe:
     return _combine_host_probes(
         target, supervisor(target).config_present(), data.probe_has_old_data(target) & member_probe
     )
+
+
+def probe_serves_any_data(target: Target) -> Probe:
+    """Return a probe that passes if the host's etcd and API server work, whichever run has put the data in place."""
+    query = etcdctl(target, "endpoint", "health", timeout=REQUEST_TIMEOUT, early=True)
+    return _combine_host_probes(target, EMPTY_PROBE, probe("etcd serves", query, judge_exit_code, slow=True))
 
 
 def _combine_host_probes(target: Target, config_probe: Probe, member_probe: Probe) -> Probe:

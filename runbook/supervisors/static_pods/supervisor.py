@@ -12,6 +12,7 @@ from runbook.cluster import etcd_config, ports, repair_files
 from runbook.cluster.commands import guarded, judge_exit_code, judge_no_output, path_in_run_dir, script, script_probe
 from runbook.cluster.file_edits import edit_and_check, edit_file
 from runbook.cluster.host_config import HostConfig
+from runbook.cluster.open_database import saving_first
 from runbook.cluster.tools import crictl_timeout, with_crictl
 from runbook.hosts import container_runtime
 from runbook.model import data_directories
@@ -129,6 +130,8 @@ class StaticPods(DataMovingSupervisor):
         # A runtime that hangs must leave the script the time to say so: it gives up after about 15 calls of crictl.
         timeout = 2 * limit + 60 * len(services) + 15 * crictl_timeout(self.target.plan)
         command = script(scripts.STOP, *arguments, timeout=timeout)
+        if ETCD in services:
+            command = saving_first(self.target, command)
         return [with_crictl(self.target, replace(command, waits_for=f"{stopped} to stop (can take 30 s)"))]
 
     def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:

@@ -14,6 +14,7 @@ from runbook.cluster.clients import peer_port
 from runbook.cluster.commands import judge_exit_code, path_in_run_dir, script
 from runbook.cluster.file_edits import edit_and_check
 from runbook.cluster.host_config import HostConfig
+from runbook.cluster.open_database import saving_first
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Result, probe
 from runbook.supervisors import access, flag_trial, log_lines, observing
@@ -157,6 +158,8 @@ class Units(EditingSupervisor):
                 times = (str(int(min(grace, limit / 2))), str(int(limit)))
                 words = (self._saved_dir, self.target.generation_dir, self.target.inputs.run, *times, *units)
                 command = self._script(scripts.STOP, *words, timeout=limit + self.target.plan.timeouts.command)
+                if ETCD in group:
+                    command = saving_first(self.target, command)
                 commands.append(replace(command, waits_for=f"{', '.join(units)} to stop"))
         return commands
 
@@ -338,7 +341,12 @@ class Units(EditingSupervisor):
 
     def fence(self) -> list[Action]:
         """Give each unit a drop-in that belongs to no run, and stop it."""
-        return [self.fence_units(grace, *units) for group, grace in GRACE_SECONDS if (units := self._unit_names(group))]
+        commands: list[Action] = []
+        for group, grace in GRACE_SECONDS:
+            if units := self._unit_names(group):
+                command = self.fence_units(grace, *units)
+                commands.append(saving_first(self.target, command) if ETCD in group else command)
+        return commands
 
     def fence_units(self, grace: float, *units: str) -> Command:
         """Return the command that fences those of these units that the host has, as :meth:`fence` describes.

@@ -12,6 +12,7 @@ from runbook.base.errors import NextStep
 from runbook.base.text import duration, list_first_few, listed, size, utc
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.hosts.commands import ssh_command
+from runbook.model.host_lock import plan_name_in
 from runbook.model.services import ETCD
 from runbook.survey.analyzing import Analyzer
 from runbook.survey.cause import Cause, Cure, Problem, ProblemSeverity
@@ -234,6 +235,21 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
         if _is_left_over(cluster, former.ago):
             problem = replace(problem, severity=ProblemSeverity.RISK, prevents=frozenset(), cured_by=())
         yield problem
+
+
+@Analyzer
+def kept_data(facts: Facts) -> Iterator[Problem]:
+    """Yield the hosts on which `finish` has kept something for over a week."""
+    for host in facts.hosts:
+        old = [directory for directory in host.kept or () if directory.age > 7 * _DAY]
+        if not old:
+            continue
+        days = max(directory.age for directory in old) // _DAY
+        paths = list_first_few([directory.path for directory in old], 3)
+        plan_names = listed(dict.fromkeys(plan_name_in(directory.run) for directory in old))
+        evidence = f"`runbook finish` has kept {paths} on {host.name} for {days} days, with the Secrets of that time"
+        remedy = f"{causes.KEPT_DATA_OLD.remedy}, where PLAN is a plan with the name {plan_names}"
+        yield causes.KEPT_DATA_OLD.report(host.name, evidence, remedy=remedy, margin=-days)
 
 
 @Analyzer

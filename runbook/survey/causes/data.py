@@ -26,6 +26,13 @@ BACKUP_FAILED = Cause(
     title="The newest or the named backup cannot be used.",
     remedy="read the log of the job that wrote it, correct the cause, and take a snapshot",
 )
+KEPT_DATA_OLD = Cause(
+    id="kept-data-old",
+    layer=Layer.ETCD,
+    severity=ProblemSeverity.RISK,
+    title="Data that `runbook finish` has kept is over a week old, and still contains the Secrets of that time.",
+    remedy="save the objects that you need from it, and then remove it with `runbook finish PLAN --discard-kept`",
+)
 WENT_BACK = Cause(
     id="data-went-back",
     layer=Layer.ETCD,

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from runbook.cluster.etcd import EndpointStatus
 from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.model.kept_files import KeptDirectory
 from runbook.model.network_address import host_of, normalize_host
 from runbook.model.plan import Node, Worker
 from runbook.model.services import API_SERVER, ETCD
@@ -36,6 +37,7 @@ class HostFacts:
     # The host and its services.
     machine: MachineFacts | None = None
     disks: Disks | None = None
+    kept: tuple[KeptDirectory, ...] | None = None
     kubelet: Kubelet | None = None
     services: Services | None = None
     logged: tuple[LoggedError, ...] | None = None

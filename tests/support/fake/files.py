@@ -125,8 +125,10 @@ class Files:
         return list(self.nodes.names.get(path, ()))
 
     def glob(self, pattern: str) -> list[str]:
-        """The paths that match, sorted; only the last part may hold a ``*``."""
+        """The paths that match, sorted."""
         place, _, name = pattern.rpartition("/")
+        if "*" in place:
+            return [path for parent in self.glob(place) for path in self.glob(f"{parent}/{name}")]
         hidden = name.startswith(".")
         found = (p for p in self.children(place) if hidden or not p.startswith(".", len(place) + 1))
         return sorted(p for p in found if fnmatch.fnmatchcase(p[len(place) + 1 :], name))
@@ -337,6 +339,7 @@ class Files:
             err.append(f"stat: cannot statx '{argv[-1]}': No such file or directory\n")
             return 1
         known = {"i": node.inode, "s": len(node.content or ""), "W": node.birth, "y": node.changed, "z": node.changed}
+        known["Y"] = node.changed
         out.append(re.sub("%(.)", lambda m: str(known[m[1]]), argv[2]) + "\n")
         return 0
 

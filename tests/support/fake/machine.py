@@ -14,7 +14,7 @@ import json
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from runbook.cluster import clients, key_listing, tools
+from runbook.cluster import clients, key_listing, open_database, tools
 from runbook.etcd_files.wal.records import ADD_NODE
 from runbook.members import remote_database, remote_reader
 from runbook.model.plan import Node
@@ -255,6 +255,7 @@ class FakeHost(Files):
             remote_reader.PIECE_SCRIPT: self._piece_of_log,
             remote_database.PIECE_SCRIPT: self._piece_of_database,
             pod_scripts.READ_WITH_COPIES: self._both,
+            open_database.SAVE: lambda args, out, err: self.program(args[6:], out, err),
             scripts.WHILE_OPEN: self._once_allowed,
             clients.ONCE_ALLOWED_SCRIPT: self._once_allowed,
             clients.WITHOUT_ETCD_SCRIPT: lambda args, out, err: self.program(args[2:], out, err),

@@ -13,6 +13,7 @@ from types import FrameType
 from typing import NamedTuple
 
 from runbook.base.shell import Script
+from runbook.cluster import open_database
 from runbook.model.step import Action, Upload
 from tests.support import seeds
 from tests.support.fake import own_steps, sweep
@@ -87,7 +88,8 @@ def _within(place: Place, job: Job) -> Place:
 def _script(action: Action) -> str:
     if isinstance(action, Upload):
         return "upload"
-    return next((word.name for word in action.argv if isinstance(word, Script)), action.unmasked_argv()[0])
+    scripts = (word for word in action.argv if isinstance(word, Script) and word != open_database.SAVE)
+    return next((script.name for script in scripts), action.unmasked_argv()[0])
 
 
 class _Census(FaultInjector):

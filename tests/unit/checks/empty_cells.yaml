@@ -103,6 +103,9 @@ RepairRoom:
   restart renewCertificates prepareRestore fence: Only keepHistory copies a database, and its step measures first.
 DataDisk:
   rollback: It requires this run's data in place on each host, which a missing mount would hide.
+OpenDatabase:
+  newMachines: No etcd runs there.
+  clearAlarm: It stops no member.
 DataDirectory:
   newMachines: NewMachines requires that there is no data.
   restart renewCertificates clearAlarm prepareRestore fence: It moves no data.

@@ -12,6 +12,7 @@ from runbook.model.transport import CLAIM_NOT_RECORDED, HOST_LOCK_PATH
 from runbook.operate.wrap_up.loss_count import LossCounter
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
+from tests.support.fake.takeover import reachable_by_address
 from tests.support.waiting_cluster import WaitingCluster
 
 pytestmark = pytest.mark.slow
@@ -41,6 +42,7 @@ def cluster(tmp_path, monkeypatch):
 
 @pytest.fixture
 def responder(cluster):
+    reachable_by_address(cluster.responder.world)
     return cluster.responder
 
 
@@ -308,3 +310,71 @@ def test_the_list_of_lost_objects_is_offered_only_on_the_machine_that_has_it(res
     assert ("cat " in result) == is_here
     assert ("on the machine that counted them" in " ".join(result.split())) != is_here
     assert ("cat " in responder.runbook("finish", "--yes").stderr) == is_here
+
+
+def restore_again(responder):
+    responder.world.finishing = True  # the fake's rule that the old data survives is about a single run
+    responder.plan_path.write_text(f"{responder.plan_path.read_text()}  cluster: {{bumpRevision: 5000000000}}\n")
+    responder.runbook("run", str(responder.plan_path), "--yes")
+
+
+def list_kept_in_runs(responder):
+    (run,) = json.loads(responder.runbook("runs", "--output=json").stdout)["runs"]
+    return [entry["host"] for entry in run["kept"]]
+
+
+def test_a_colleague_removes_kept_data_with_the_plan_alone(responder, tmp_path):
+    set_counts(responder, UNREAD)
+    run = responder.restore()
+    finish(responder)
+    responder.patch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "colleague"))
+    words = ("finish", str(responder.plan_path), "--discard-kept")
+    assert f"/var/lib/etcd/.{run.id}.old is kept on m1, m2, m3" in responder.runbook(*words, code=2).stderr
+    assert list_hosts_with_set_aside_data(responder) == ALL
+    responder.runbook(*words, "--yes")
+    assert list_files_of_run(responder, run) == []
+
+
+def test_runs_shows_kept_data_until_the_last_host_is_clean(responder):
+    set_counts(responder, UNREAD)
+    responder.restore()
+    finish(responder)
+    assert "keeps data on m1, m2, m3" in " ".join(responder.runbook("runs").stdout.split())
+    responder.silent = {"m3"}
+    responder.runbook("finish", str(responder.plan_path), "--discard-kept", "--yes", code=4)
+    assert list_kept_in_runs(responder) == ["m3"]
+    responder.silent = set()
+    assert finish(responder, str(responder.plan_path), "--discard-kept") == []
+    assert list_kept_in_runs(responder) == []
+
+
+def test_kept_data_stays_while_a_run_has_locked_the_hosts(responder, tmp_path):
+    set_counts(responder, UNREAD)
+    responder.restore()
+    finish(responder)
+    responder.runbook("run", str(responder.plan_path), "--yes", "--pause-at", "before-outage", code=4)
+    responder.patch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "colleague"))
+    responder.runbook("finish", str(responder.plan_path), "--discard-kept", "--yes", code=6)
+    assert list_hosts_with_set_aside_data(responder) == ALL
+
+
+@pytest.mark.parametrize(
+    ("first_count", "keeping_hosts"),
+    [pytest.param(build_count(20), [], id="compared"), pytest.param(UNREAD, ALL, id="not compared")],
+)
+def test_a_run_that_a_second_restore_has_replaced_is_closed_without_accept(responder, first_count, keeping_hosts):
+    set_counts(responder, first_count, build_count(20))
+    first = responder.restore()
+    restore_again(responder)
+    assert [entry["host"] for entry in finish(responder, first.id)] == keeping_hosts
+    assert finish(responder) == []
+    assert list_hosts_with_set_aside_data(responder) == keeping_hosts
+
+
+def test_the_rollback_of_a_replaced_run_refuses_before_it_asks(cluster):
+    responder = cluster.responder
+    first = responder.restore()
+    restore_again(responder)
+    cluster.give_a_terminal()
+    assert "cannot be rolled back" in responder.runbook("rollback", first.id, "--discard-writes", code=3).stderr
+    assert cluster.prompts == []

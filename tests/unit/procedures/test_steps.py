@@ -16,7 +16,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.base import shell
-from runbook.cluster import clients, file_edits, tools
+from runbook.cluster import clients, file_edits, open_database, tools
 from runbook.model.plan import Cluster, Node, Paths, Plan, RestorePlan, Snapshot, Tools, Verify, Worker
 from runbook.model.services import COMPONENTS
 from runbook.model.step import (
@@ -183,7 +183,9 @@ def test_plan_text_is_never_part_of_a_script(one: str, two: str, three: str) -> 
                 words = command.unmasked_argv()
                 for index, word in enumerate(words):
                     if word == "-c" and words[index - 1] == "sh":
-                        assert words[index + 1] in TEXTS, f"{step.id()}: a shell text that is not a constant"
+                        assert words[index + 1] in {*TEXTS, open_database.SAVE}, (
+                            f"{step.id()}: a shell text that is not a constant"
+                        )
                         assert words[index + 2] == "runbook"
                 assert words[0] in {*PROGRAMS, nasty.tools.etcdctl, nasty.tools.etcdutl}
                 assert shlex.split(shlex.join(words)) == list(words)
@@ -247,7 +249,8 @@ def test_every_change_before_the_verification_has_an_undo(step: Step) -> None:
 
 def stopped_by(actions: Sequence[Action]) -> set[str]:
     """The components that these actions stop."""
-    told = [a.unmasked_argv()[12:] for a in actions if isinstance(a, Command) and pod_scripts.STOP in a.argv]
+    stops = [a for a in actions if isinstance(a, Command) and pod_scripts.STOP in a.argv]
+    told = [stop.unmasked_argv()[stop.argv.index(pod_scripts.STOP) + 10 :] for stop in stops]
     return {word.partition("/")[0] for words in told for word in words}
 
 

@@ -27,6 +27,8 @@ ON_FRESH_HOSTS = Procedure(
     ],
     probe_snapshot_staged=probe_snapshot_staged,
     outage_questions=OUTAGE_QUESTIONS,
+    list_swaps=data.list_swaps,
+    probe_serving_any_data=serving.probe_serves_any_data,
     probe_swept=data.probe_no_run_files,
     probe_no_data_copies=data.probe_no_data_copies,
     probe_serving=serving.probe_serves_restored,

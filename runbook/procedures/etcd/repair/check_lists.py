@@ -8,7 +8,7 @@ from runbook.checks.moving.outcome import Moved, WorkersFollow
 from runbook.checks.preflight.cluster_api import ClusterApi
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
 from runbook.checks.preflight.data_directory import DataDirectory
-from runbook.checks.preflight.data_disk import DataDisk, DisksWork
+from runbook.checks.preflight.data_disk import DataDisk, DisksWork, OpenDatabase
 from runbook.checks.preflight.data_in_place import DataInPlace
 from runbook.checks.preflight.etcd_tools import NewerVersions
 from runbook.checks.preflight.host_locks import Locks, OtherJobs
@@ -77,6 +77,7 @@ REPAIR = CheckList(
         NewAddresses(),
         MovesAlone(),
         DataDisk(),
+        OpenDatabase(),
         RepairRoom(),
         WorkspaceOwner(),
         WorkspacePrograms(),
@@ -116,6 +117,7 @@ REVERT = CheckList(
             OwnData(),
             Quorum(),
             DataDisk(),
+            OpenDatabase(),
             WorkspaceOwner(),
             WorkspacePrograms(),
             Webhooks(),

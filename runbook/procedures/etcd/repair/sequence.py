@@ -29,7 +29,7 @@ from runbook.model.repairs import (
     Undelete,
 )
 from runbook.model.step import EMPTY_PROBE, Action, Command, Effect, Phase, Probe, Step, Target, Upload
-from runbook.procedures.etcd import data, host
+from runbook.procedures.etcd import data, host, serving
 from runbook.procedures.etcd.outage_questions import OUTAGE_QUESTIONS
 from runbook.procedures.etcd.repair import (
     alarms,
@@ -191,6 +191,8 @@ def build_procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked:
         probe_may_begin_generation=lambda _: EMPTY_PROBE,
         sweep=_remove_run_files,
         outage_questions=OUTAGE_QUESTIONS,
+        list_swaps=data.list_swaps,
+        probe_serving_any_data=serving.probe_serves_any_data,
         probe_swept=data.probe_no_run_files,
         probe_no_data_copies=data.probe_no_data_copies,
         probe_serving=_probe_serves,

@@ -11,4 +11,4 @@ finds:
 - host: m2
   severity: warns
   saw: prod-20260401t000000z-ffff
-  do: runbook finish prod-20260401t000000z-ffff --discard-kept
+  do: --discard-kept

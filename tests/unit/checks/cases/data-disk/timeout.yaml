@@ -7,3 +7,4 @@ finds:
   severity: blocks
   saw: /var/lib/etcd
   do: [umount -l, --without m2]
+also: [open-database]

@@ -1,0 +1,76 @@
+"""A database that exists only in a running etcd is saved before that etcd is stopped. The real script runs."""
+
+import shutil
+import subprocess
+
+import pytest
+
+from runbook.cluster import open_database
+from runbook.cluster.data_location import LOOK, parse_location
+from runbook.model.step import Result
+from tests.support import members as real
+
+pytestmark = pytest.mark.slow
+WRITE = b"the last write"
+
+
+@pytest.fixture
+def member():
+    with real.cluster(1) as (member,):
+        member.put(WRITE.decode())
+        yield member
+
+
+def find_port(member):
+    return member.peer.rpartition(":")[2]
+
+
+def stop(member, *, saved_in=None, optional=""):
+    """Stop the member behind the script, and return the result."""
+    words = (member.data, member.data, member.data / "member/wal", f"{saved_in or member.data}/.run.open-")
+    command = ("sh", "-c", 'kill "$0"; while [ -e "/proc/$0/exe" ]; do sleep 0.05; done', str(member.process.pid))
+    argv = ["sh", "-c", open_database.SAVE, "runbook", *map(str, words), find_port(member), optional, *command]
+    return subprocess.run(argv, check=False, capture_output=True, text=True, timeout=60)
+
+
+def list_saved(member):
+    return list(member.data.glob(".run.open-*"))
+
+
+def test_an_ordinary_member_is_stopped_without_a_copy(member):
+    assert stop(member).returncode == 0
+    assert member.process.wait(10) is not None
+    assert not list_saved(member)
+
+
+def test_a_deleted_database_returns_to_the_data_directory_and_etcd_starts_on_it(member):
+    shutil.rmtree(member.data / "member")
+    said = subprocess.check_output(["sh", "-c", LOOK, "x", member.data, member.data, find_port(member)], text=True)
+    database = parse_location(Result(0, said)).running_on
+    assert 0 < database.bytes_to_save < database.free_bytes
+    assert stop(member).returncode == 0
+    assert not list_saved(member)
+    member.process.wait(10)
+    member.start([member])
+    member.wait()
+    assert WRITE.decode() in member.keys()  # noqa: SIM118 - a member is no mapping
+
+
+def test_a_database_that_was_overwritten_is_saved_beside_the_new_one(member):
+    database = member.data / "member/snap/db"
+    database.unlink()
+    database.write_text("another")
+    assert stop(member).returncode == 0
+    (saved,) = list_saved(member)
+    assert WRITE in (saved / "member/snap/db").read_bytes()
+    assert saved.stat().st_mode & 0o077 == 0
+    assert database.read_text() == "another"
+
+
+def test_etcd_is_stopped_without_a_copy_only_if_the_check_is_ignored(member):
+    shutil.rmtree(member.data / "member")
+    refusal = stop(member, saved_in="/dev/null")
+    assert f"--ignore-check {open_database.CHECK}" in refusal.stderr
+    assert member.process.poll() is None
+    assert stop(member, saved_in="/dev/null", optional="optional").returncode == 0
+    assert member.process.wait(10) is not None

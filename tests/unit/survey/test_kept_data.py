@@ -1,0 +1,57 @@
+"""Kept data is found from its markers, and is a risk after a week. The real script runs."""
+
+import os
+import subprocess
+import time
+from dataclasses import replace
+
+import pytest
+
+from runbook.cluster import kept_data
+from runbook.model.step import Result
+from runbook.survey.analyzers import data
+from runbook.survey.facts import Facts, HostFacts
+from tests.support.healthy_cluster import NODES
+
+RUN = "prod-eu1-20260409t140000z-1a2b"
+
+
+def ask(root):
+    paths = replace(NODES[0].paths, data_dir=str(root / "etcd"), workspace=str(root / "work"))
+    output = subprocess.check_output(kept_data.question(replace(NODES[0], paths=paths)).argv, text=True)
+    return kept_data.parse_answer(Result(0, output))
+
+
+def keep(directory, days=0):
+    """Mark a directory as every release does, with an empty file."""
+    directory.mkdir(parents=True)
+    (directory / "kept-by-finish").touch()
+    os.utime(directory / "kept-by-finish", (0, time.time() - days * 86_400))
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        pytest.param(f"etcd/.{RUN}.old", id="a restore"),
+        pytest.param(f"etcd/.{RUN}.back-1.old", id="a late rollback"),
+        pytest.param(f"etcd/.{RUN}.back-2.old", id="to-restored"),
+        pytest.param(f"etcd/.{RUN}.discarded", id="new machines"),
+        pytest.param(f"etcd/.{RUN}.1.old", id="a repair"),
+        pytest.param(f"etcd/.{RUN}.open-7.old", id="an open database"),
+        pytest.param(f".{RUN}.old", id="new-directory"),
+        pytest.param(f"work/{RUN}.manifests", id="an absent node"),
+    ],
+)
+def test_kept_data_is_found_without_a_journal(tmp_path, path):
+    keep(tmp_path / path)
+    (tmp_path / "etcd/.prod-eu1-20260410t140000z-3c4d.old").mkdir(parents=True)  # of a run that is still open
+    (found,) = ask(tmp_path)
+    assert found.path == str(tmp_path / path)
+    assert found.run == RUN
+
+
+@pytest.mark.parametrize(("days", "severities"), [(6, []), (8, ["risk"])])
+def test_kept_data_is_a_risk_after_a_week(tmp_path, days, severities):
+    keep(tmp_path / f"etcd/.{RUN}.old", days)
+    problems = data.kept_data.analyze(Facts(hosts=(HostFacts(NODES[0], kept=ask(tmp_path)),)))
+    assert [problem.severity for problem in problems] == severities
