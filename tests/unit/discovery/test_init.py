@@ -167,7 +167,7 @@ def test_a_file_that_comes_meanwhile_is_not_written_over(
     done = responder.init(*ALL, "-o", "plan.yaml", code=2)
     golden(done.stderr)
     assert "kind: EtcdRestore" in done.stdout, "the hosts may not answer a second time"
-    assert any("-o plan-2.yaml   # " in step for step in next_steps(done.stderr))
+    assert any(" -o plan-2.yaml " in step for step in next_steps(done.stderr))
     assert responder.out.read_text() == "another's"
 
 
