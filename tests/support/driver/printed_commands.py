@@ -39,7 +39,8 @@ def _find_commands(output: str) -> Iterator[tuple[str, bool]]:
     else:
         yield from ((step.command, True) for step in next_steps(output) if step.verb)
         yield from ((command, True) for command in _ON_ITS_OWN_LINE.findall(output))
-        yield from ((" ".join(mention.split()), False) for mention in _IN_A_SENTENCE.findall(output))
+        mentions = _IN_A_SENTENCE.findall(output.replace("\\", ""))  # Markdown escapes its backticks
+        yield from ((" ".join(mention.split()), False) for mention in mentions)
 
 
 def _read_json(output: str) -> list[object]:

@@ -116,13 +116,13 @@ def test_a_disk_whose_host_stops_answering_is_not_taken_for_an_older_one(plan, m
 
 
 def test_resume_is_offered_no_other_source(plan):
-    assert add_ways_past_checks((), [judge(plan, no_etcd())], "runbook resume prod-1") == ()
+    assert add_ways_past_checks((), [judge(plan, no_etcd())], NextStep("runbook resume prod-1")) == ()
 
 
 def test_the_printed_commands_replace_the_refused_one(plan):
     typed = "runbook run plan.yaml --snapshot 's3://backups/prod?latest' --yes"
-    steps = add_ways_past_checks([NextStep(typed)], [judge(plan, no_etcd())], typed)
+    steps = add_ways_past_checks([NextStep(typed)], [judge(plan, no_etcd())], NextStep(typed))
     assert [step.command for step in steps] == [
-        "runbook run plan.yaml --snapshot member://freshest --yes",
-        "runbook run plan.yaml --snapshot s3://backups/prod/a.db.zst --yes",
+        "runbook run plan.yaml --snapshot member://freshest",
+        "runbook run plan.yaml --snapshot s3://backups/prod/a.db.zst",
     ]
