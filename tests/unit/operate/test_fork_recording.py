@@ -10,9 +10,12 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.model.events import Event
+from runbook.model.step import Effect
 from runbook.operate import run_header
 from runbook.operate.forks import from_journal, recording
 from runbook.planfile.load import load, load_with_warnings
+from runbook.procedures.registry import procedure_of_run
+from runbook.procedures.replay import replay
 from runbook.runs.run_history import OWN_STORE
 from runbook.stores import fork_records
 from runbook.stores.base import StoreTrouble
@@ -20,6 +23,7 @@ from runbook.stores.files import LocalStore
 from tests.support.fake.sessions import NOTHING_TO_EDIT, Simulation, plan
 from tests.support.fake.sweep import no_checks
 from tests.support.forks import make_fork
+from tests.support.journal_lines import HEADER, line, step
 from tests.support.shipped_logs import History
 from tests.support.waits import set_waits
 
@@ -93,6 +97,22 @@ def test_the_plans_store_gets_each_fork_of_a_journal(history, monkeypatch, sessi
 
     (path,) = history.shelf.path.glob("*.fork.json")
     assert [fork["generation"] for fork in json.loads(path.read_bytes())["forks"]] == generations
+
+
+def test_the_plans_store_gets_each_fork_of_a_journal_on_new_machines(history, monkeypatch):
+    monkeypatch.setattr(recording, "list_forks_of_run", from_journal.list_forks_of_run)
+    monkeypatch.setattr(from_journal, "journalled_numbers", lambda *_: [100])
+    history.save(1)
+    header = {**HEADER, "procedure": "fresh-hosts", "fresh_hosts": True, OWN_STORE: {"url": history.shelf.url}}
+    effects = procedure_of_run(header).effects
+    steps = [step(1, effects[effect], "DONE") for effect in (Effect.REPLACES_DATA, Effect.EXPOSES_DATA)]
+    lines = [{**entry, "seq": seq} for seq, entry in enumerate([line("run", 0, **header), *steps])]
+
+    recorder = recording.ForkRecorder(SimpleNamespace(approved_plan=plan(), history=replay(lines)), has_real_hosts=True)
+    recorder.start()
+    recorder.wait()
+
+    assert len(list(history.shelf.path.glob("*.fork.json"))) == 1
 
 
 def test_a_second_restore_adds_its_record_to_that_of_the_first(history, monkeypatch):

@@ -14,7 +14,7 @@ from runbook.backup.follow.follower import Follower
 from runbook.base.errors import Refused, UsageError
 from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.members.followed import segment
-from runbook.model.plan import RepairPlan, StoreLocation
+from runbook.model.plan import FreshHosts, RepairPlan, StoreLocation
 from runbook.model.step import RunInputs
 from runbook.operate.forks.known import with_known_forks
 from runbook.operate.snapshots.readable_copy import StoreAccess, readable_snapshot
@@ -257,7 +257,7 @@ def test_an_unsigned_record_of_a_fork_hides_no_signed_snapshot_in_silence(histor
 def restore_knowing(plan, *confirmed):
     """Fetch as a run does, which has asked the hosts and this machine's journals for their forks."""
     loaded = with_known_forks(load(plan), ())
-    with local_snapshot(replace(loaded, forks=loaded.forks.add(confirmed)), f"runbook run {plan}", None) as fetched:
+    with local_snapshot(replace(loaded, forks=loaded.forks.add(confirmed)), None) as fetched:
         report = fetched.snapshot.recovery_report
         return report.base if report else fetched.snapshot.name
 
@@ -273,6 +273,15 @@ def test_an_unconfirmed_record_does_not_choose_and_either_source_can_be_restored
     offered = [shlex.split(step.command)[-1] for step in refusal.value.next]
     assert [source.rpartition("/")[2] for source in offered] == [older.name, newest.name]
     assert restore(plan, offered[0]) == older.name
+
+
+def test_an_unconfirmed_record_does_not_choose_on_new_machines(history):
+    history.save(3)
+    history.save(1, revision=REVISION + 9)
+    write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
+    plan = replace(load(history.plan(**history.signed)), fresh_hosts=FreshHosts("new:6443", "old:6443", ()))
+    with pytest.raises(Refused, match="confirms"), local_snapshot(with_known_forks(plan, ()), None):
+        pass
 
 
 def test_an_unconfirmed_record_does_not_cut_a_signed_log(history):
