@@ -70,7 +70,7 @@ def test_a_bad_sync_is_reverted_and_later_work_is_kept(responder: LabDriver, tea
     team("create", "configmap", "stray")
     ledger("delete", "namespace", ledger.name, "--wait=false")
     through = read_revision(responder)
-    team.edit(EDITED, "later")
+    team.overwrite(EDITED, "later")
     team("create", "configmap", "later")
     bad = team.read_state()
     responder.etcdctl("m1", "put", "padding", "1")
@@ -95,13 +95,59 @@ def test_a_bad_sync_is_reverted_and_later_work_is_kept(responder: LabDriver, tea
     plain += b"".join(file.read_bytes() for file in responder.home.rglob("*") if file.is_file())
     assert base64.b64encode(GOOD_PASSWORD.encode()) not in plain
 
-    team.edit("object-11", "after the revert")
+    team.overwrite("object-11", "after the revert")
     edited = team.read_state()["object-11"]
     assert f"configmap/{team.name}/object-11" in run(responder, "rollback")
     assert team.read_state() == {**bad, "object-11": edited}
     assert not ledger.get(f"namespace/{ledger.name}")
-    run(responder, "finish", "--yes")
-    assert not list((responder.home / "state/deleted").glob("*.sealed"))
+    assert f"these objects are not back: configmap/{team.name}/{EDITED}" in run(responder, "finish", "--yes")
+
+
+def test_later_work_in_other_fields_stays_with_its_managers(responder: LabDriver, team: SyncedTeam) -> None:
+    good, before = team.read_state(), read_revision(responder)
+    team.sync("bad", with_extras=True)
+    through = read_revision(responder)
+    team("set", "env", "deploy/object-0", "deploy/object-1", "LATER=yes")
+    team("scale", "deploy/object-0", "deploy/object-1", "--replicas=0")
+    team.edit(EDITED, "later")
+    bad = team.read_state()
+
+    revert(responder, "--to", before, "--through", through, "--yes")
+    state = team.read_state()
+    for name in ("object-0", "object-1"):
+        (container,) = state[name]["spec"]["template"]["spec"]["containers"]
+        assert container["env"] == [{"name": "VERSION", "value": "good"}, {"name": "LATER", "value": "yes"}]
+        assert state[name]["spec"]["replicas"] == 0
+    assert state[EDITED]["data"] == {"version": "good", "edited": "later"}
+    later_manager = {"kubectl-patch Update": {"f:data": {"f:edited": {}}}}
+    assert state[EDITED]["metadata"]["managedFields"] == good[EDITED]["metadata"]["managedFields"] | later_manager
+
+    run(responder, "rollback")
+    assert team.read_state() == bad
+
+
+def test_a_resource_that_was_applied_in_another_version_keeps_its_last_applied_configuration(
+    responder: LabDriver, team: SyncedTeam
+) -> None:
+    (stored,) = team.get(f"crd/{team.widgets}")["spec"]["versions"]
+    versions = [stored, {**stored, "name": "v2", "storage": False}]
+    team("patch", f"crd/{team.widgets}", "--type=merge", "-p", json.dumps({"spec": {"versions": versions}}))
+    team("api-resources")  # kubectl learns of the new version
+
+    def apply(size: int) -> dict:
+        widget = {"apiVersion": f"{team.name}.example.com/v2", "kind": "Widget", "metadata": {"name": "large"}}
+        team.apply([{**widget, "spec": {"size": size}}])
+        return read_annotations()
+
+    def read_annotations() -> dict:
+        return team.get(f"{team.widgets}/large")["metadata"]["annotations"]
+
+    good, before = apply(1), read_revision(responder)
+    bad = apply(2)
+    revert(responder, "-n", team.name, "--to", before, "--yes")
+    assert read_annotations() == good
+    run(responder, "rollback")
+    assert read_annotations() == bad
 
 
 def test_a_rollback_does_not_delete_a_created_object_that_somebody_has_edited(
@@ -136,7 +182,8 @@ def test_a_change_after_the_question_is_kept_and_a_new_status_is_no_change(
     team.sync("bad")
 
     def meddle() -> None:
-        team.edit(EDITED, "after the question")
+        team.overwrite(EDITED, "after the question")
+        team.edit("object-11", "after the question")
         status = {"status": {"loadBalancer": {}, "conditions": []}}
         team("patch", "svc/object-2", "--subresource=status", "--type=merge", "-p", json.dumps(status))
         team("annotate", "deploy/object-0", "deploy/object-1", "--overwrite", "deployment.kubernetes.io/revision=9")
@@ -144,8 +191,9 @@ def test_a_change_after_the_question_is_kept_and_a_new_status_is_no_change(
     command = ("revert", "-n", team.name, "--to", before, *responder.logins(), "--yes")
     responder.during(command, lambda line: line.get("step") == "LockHosts", meddle, code=7)
     state = team.read_state()
-    assert state.pop(EDITED)["data"] == {"version": "bad", "edited": "after the question"}
-    assert state == {name: body for name, body in good.items() if name != EDITED}
+    assert state.pop(EDITED)["data"] == {"version": "after the question"}
+    assert state.pop("object-11")["data"] == {"version": "good", "edited": "after the question"}
+    assert state == {name: body for name, body in good.items() if name not in (EDITED, "object-11")}
     assert list_not_back(responder) == [f"configmap/{team.name}/{EDITED}"]
 
 
@@ -163,7 +211,7 @@ def test_an_immutable_object_blocks_and_partial_works_after_a_compaction(
     assert team.read_state() == bad
 
     responder.etcdctl("m1", "compact", read_revision(responder))
-    assert "moment-outside-window" in revert(responder, "cm", "-n", team.name, "--to", before, "--yes", code=3)
+    assert "moment-outside-window" in revert(responder, "cm", "--to", before, "--yes", code=3)
     revert(responder, "-n", team.name, "--to", before, "--partial", "--yes")
     assert team.read_state() == good
     assert team.get("configmap/frozen")["data"] == {"value": "new"}

@@ -102,6 +102,10 @@ class SyncedTeam:
         """Change a ConfigMap, as a person does after the sync."""
         self("patch", f"configmap/{name}", "--type=merge", "-p", json.dumps({"data": {"edited": value}}))
 
+    def overwrite(self, name: str, value: str) -> None:
+        """Give a third value to the field of a ConfigMap that each sync changes."""
+        self("patch", f"configmap/{name}", "--type=merge", "-p", json.dumps({"data": {"version": value}}))
+
     def create_immutable(self, value: str) -> None:
         """Create the ConfigMap `frozen`, in the place of any earlier one."""
         self("delete", "configmap/frozen", "--ignore-not-found")

@@ -59,7 +59,7 @@ def test_revert(responder: RealDriver) -> None:
         team.sync("bad", with_extras=True)
         workloads.delete_namespace(api, ledger.name)
         through = mark_time()
-        team.edit(EDITED, "later")
+        team.overwrite(EDITED, "later")
         team("create", "configmap", "later")
         wait_for_rollouts(team)
         bad = team.read_state()
