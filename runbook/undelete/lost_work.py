@@ -40,7 +40,7 @@ def find_lineage(replaced: Index, restored: Index) -> Lineage:
         {key: index.read_stored(key, place)[0] for key, place in index.live.items()} for index in (replaced, restored)
     )
     restored_through = restored.revision
-    if restored.revision > replaced.revision:
+    if restored.revision - replaced.revision >= _SMALLEST_BUMP:
         restored_through = _latest_up_to(replaced.revision, restored_revisions)
     has_older_state = any(revision < restored_revisions.get(key, 0) for key, revision in replaced_revisions.items())
     if has_older_state or replaced.revision - restored.revision >= _SMALLEST_BUMP:

@@ -63,8 +63,7 @@ def selects_whole_parcel(names: Sequence[ObjectName], saved: RevertCopy) -> bool
     """Return True if these names select all objects of a parcel, which can then be used as it is."""
     keys = set(saved.keys)
     named = {key for key in keys if any(matches(name, key) for name in names)}
-    namespaces = [f"/registry/namespaces/{name.name}".encode() for name in names if name.built_in_kind == "namespaces"]
-    is_content = selection.content_filter([*named, *namespaces])
+    is_content = selection.content_filter([*named, *selection.list_namespace_keys(names)])
     return all(map(is_content, keys - named))
 
 

@@ -138,7 +138,7 @@ class ReversalFinder:
         states = self._states
         single_names = [name for name in names if name.is_single]
         self._reversal.named = {*states.wanted.find_keys(*single_names), *states.expected.find_keys(*single_names)}
-        is_content = selection.content_filter(self._reversal.named)
+        is_content = selection.content_filter([*self._reversal.named, *selection.list_namespace_keys(names)])
         groups = [name for name in names if not name.is_single]
         self._named_groups = [name for name in groups if name.key != ALL_OBJECTS]
 

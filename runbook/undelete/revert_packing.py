@@ -10,6 +10,7 @@ from runbook.comparison.changes import Changes
 from runbook.comparison.hazards import CRON_JOBS
 from runbook.comparison.summary import summarize
 from runbook.etcd_files.format.object_names import kind_of
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.encryption import EncryptionKey
 from runbook.etcd_files.objects.index import label
@@ -118,6 +119,14 @@ def _find_notes(reversal: Reversal, states: States, read: selection.ReadObject) 
         saw = f"left out, because the restored data is newer than the replaced data here: {list_briefly(names)}"
         yield ParcelNote("older", saw, "", names)
     yield from describe_kept_fields(reversal.kept)
+    if lasting := [
+        f"{label(key)} ({format_path(path)})"
+        for key, versions in reversal.updates.items()
+        for path, _ in erasure.find_protected_fields(versions.now, versions.request)
+        if field_at(versions.now, path) != field_at(versions.request, path)
+    ]:
+        saw = f"a rollback does not undo these fields, so that no data is erased: {list_briefly(lasting)}"
+        yield ParcelNote("lasting", saw)
     if names := [label(key) for key in reversal.emptied]:
         saw = f"these deleted volumes had the reclaim policy Delete, and do not come back: {list_briefly(names)}"
         yield ParcelNote("volumes-left-out", saw, "if their disks still exist, name the volumes too", names)

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of, parts_of
 from runbook.etcd_files.objects.decoding import Decoded, Json
 from runbook.etcd_files.objects.index import Index
 from runbook.etcd_files.objects.order import DEFINITIONS
+from runbook.model.object_name import ObjectName
 from runbook.undelete.history import DeletionHistory
 
 ReadObject = Callable[[Index, bytes], Decoded]
@@ -26,6 +27,12 @@ _CONTAINERS = ("namespaces", DEFINITIONS)
 def definition_key(kind: str) -> bytes:
     """Return the key of a custom kind's definition."""
     return f"/registry/apiextensions.k8s.io/customresourcedefinitions/{kind}".encode()
+
+
+def list_namespace_keys(names: Iterable[ObjectName]) -> list[bytes]:
+    """Return the keys of the namespaces among these names. A saved copy may have only their content."""
+    namespaces = (name.name for name in names if name.built_in_kind == "namespaces")
+    return [f"/registry/namespaces/{namespace}".encode() for namespace in namespaces if namespace]
 
 
 def container_keys(key: bytes) -> tuple[bytes, bytes]:

@@ -40,6 +40,10 @@ def _is_asked(target: Target) -> bool:
     return target.name == cluster_objects.host_of(target.plan, target.inputs).name
 
 
+def _describe_conflict(item: ParcelItem) -> str:
+    return f"{item.id} ({list_briefly(item.conflicting_fields, 3) or 'it was deleted or created since'})"
+
+
 def _list_names(about: str, names: Sequence[ObjectId]) -> dict[str, object]:
     return {"about": about, "names": [str(name) for name in names[:_MAX_NAMES]]}
 
@@ -87,15 +91,16 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
             return
         if not (result and (cluster := self._parse_cluster(plan, answers))):
             return
-        conflicts = [item.id for item in parcel.read_changed_items(plan.deleted_objects) if item.change == CONFLICT]
-        conflicts += result.conflicts
+        selected = [item for item in parcel.read_changed_items(plan.deleted_objects) if item.change == CONFLICT]
+        conflicts = [*(item.id for item in selected), *result.conflicts]
         if not (result.update_count or conflicts or work.to_create(cluster)):
             yield self.ok("", "all selected objects have their earlier content", NOTHING_TO_UNDELETE)
             return
         summary = parcel.read_summary(plan.deleted_objects)
         yield self.ok("", f"{plural(result.update_count, 'object')} to update", {"about": note_ids.CHANGES, **summary})
         if conflicts:
-            saw = f"these conflicts are left alone, because they have changed again: {list_briefly(conflicts)}"
+            listing = list_briefly([*map(_describe_conflict, selected), *result.conflicts])
+            saw = f"these conflicts are left alone, because they have changed again: {listing}"
             yield self.warns("", saw, _RESOLVE_CONFLICT, _list_names("conflicts", conflicts))
         if result.refused:
             yield self._report_refusals(plan, result.refused)

@@ -49,6 +49,11 @@ class ReplacedData:
     """The source with the last state that the store has; "" if the store has none of the lost writes."""
 
     @property
+    def is_of_restore(self) -> bool:
+        """True if a run's restore has replaced it, and not a late rollback."""
+        return bool(self.tag) and not (self.fork.generation if self.fork else ".back-" in self.tag)
+
+    @property
     def sources(self) -> list[str]:
         """The sources with its last state, in the order in which to try them. Only the old data has the last writes."""
         on_hosts = f"member://{FRESHEST}?dir={quote(self.old_data)}" if self.old_data else ""

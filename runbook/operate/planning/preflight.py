@@ -47,7 +47,7 @@ from runbook.operate.snapshots import snapshot_supply
 from runbook.operate.undelete.deleted_objects import capture_deleted_objects
 from runbook.procedures.registry import procedure_for_plan
 from runbook.stores.copying import shared_copy
-from runbook.view.preview import estimate, repair, restore
+from runbook.view.preview import estimate, repair, restore, reverted_fields
 from runbook.view.preview.changed_objects import MAX_KINDS
 from runbook.view.preview.stakes import StakesSummary
 from runbook.view.progress import waiting
@@ -124,7 +124,7 @@ class PreflightResult:
                 self.findings, names, self.unasked_hosts, include_passed=include_passed, shown_elsewhere=shown_elsewhere
             ),
             "",
-            *(repair.format_differences(self.plan) if include_passed and self.plan.deleted_objects else ()),
+            *(reverted_fields.format_differences(self.plan) if include_passed and self.plan.deleted_objects else ()),
         ]
 
     def closing_lines(self, max_kinds: int = MAX_KINDS) -> list[str]:

@@ -86,7 +86,9 @@ class RevertReader:
         saved.notes = [asdict(note) for note in notes]
         copy = self._saved.choose_file(saved)
         notes[0].copies.append(str(copy.path))
-        saved.parcel = parcel.with_notes(packed, [*notes, *self._describe_unattributed(reversal)])
+        saved.parcel = parcel.with_notes(
+            packed, [*notes, *self._describe_unattributed(reversal), *self._describe_unseen(reversal, states)]
+        )
         if self._save_copies and self._saved.secret:
             self._saved.write(copy, saved, self._sources.stream)
         return saved.parcel
@@ -215,7 +217,8 @@ class RevertReader:
     def _resolve_names(self, states: States) -> Sequence[ObjectName]:
         """Return the entries' names, with the short names of custom resources spelt out. Raises NotFound."""
         wanted = WantedKeys(tuple(parse_object(entry.target) for entry in self._entries))
-        if all(name.key.endswith("/") for name in wanted.names):
+        is_saved = states.within is not None
+        if all(name.key.endswith("/") or (is_saved and name.built_in_kind) for name in wanted.names):
             return wanted.names
         return resolve_names([index.with_wanted(wanted) for index in (states.wanted, states.expected)])[0].wanted.names
 
@@ -238,6 +241,18 @@ class RevertReader:
         for note in self._describe_unattributed(reversal):
             error.message += f"; {note.saw}"
         raise error
+
+    def _describe_unseen(self, reversal: Reversal, states: States) -> Iterator[ParcelNote]:
+        """Yield a warning if access comes back although etcd has forgotten what became of it after the mistake."""
+        bindings = [label(key) for key in reversal.deleted if kind_of(key) in ("rolebindings", "clusterrolebindings")]
+        if not bindings or states.is_after_restore or not states.has_end:
+            return
+        if self._sources.open_history(MEMBERS_URL, self._entry).database.compacted() > states.expected.revision:
+            saw = (
+                "etcd has forgotten some writes from after the mistake, so runbook cannot tell whether somebody has "
+                f"created these again and then revoked them: {list_briefly(bindings)}"
+            )
+            yield ParcelNote("unseen-writes", saw, "check that this access is still wanted", bindings)
 
     def _describe_unattributed(self, reversal: Reversal) -> Iterator[ParcelNote]:
         """Yield the note that counts the custom resources which are left out, if there are any."""

@@ -34,7 +34,7 @@ def list_for_moment(to: str, named_source: str, backups: Snapshot | None) -> lis
 
 
 def list_for_run(run_id: str, plan: Plan, backups: Snapshot | None) -> list[RevertSource]:
-    """Return the data that a run has replaced, with the data that it has restored. Raises Refused.
+    """Return the data that a run has replaced, with the data that the latest restore has served. Raises Refused.
 
     The beginning of the run's ID is enough.
     """
@@ -42,7 +42,9 @@ def list_for_run(run_id: str, plan: Plan, backups: Snapshot | None) -> list[Reve
     restores = [data for data in listing.found if data.tag and not (data.fork and data.fork.generation)]
     similar = [data for data in restores if data.tag.startswith(run_id)]
     data = listing.of_run(run_id) or (similar[0] if len(similar) == 1 else None)
-    restored_sources = _list_restored(data, plan, backups) if data else []
+    # After a late rollback, the cluster has no restore's data any more.
+    latest = listing.found[0] if data and listing.found[0].is_of_restore else data
+    restored_sources = _list_restored(latest, plan, backups) if latest else []
     if not (data and data.sources and restored_sources):
         known = listed(other.tag for other in restores if other.sources)
         sentences = [f"neither the hosts nor the store have data that the run {run_id} has replaced."]

@@ -8,7 +8,6 @@ from runbook.base.layout import Screen
 from runbook.base.text import listed, printable, visible
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.comparison.count import CountedObjects
-from runbook.etcd_files.objects.comparison import ObjectChange, find_differences
 from runbook.guidance import findings as finding_text
 from runbook.guidance.before_the_run import warns_of_other_data
 from runbook.model import check_ids, repair_order
@@ -17,10 +16,8 @@ from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.repairs import Revert
 from runbook.model.step import Phase, RunInputs
-from runbook.undelete import cluster_objects, note_ids, parcel, updates
-from runbook.undelete.content import content_of
-from runbook.view.objects import format_change
-from runbook.view.preview import addresses
+from runbook.undelete import note_ids
+from runbook.view.preview import addresses, reverted_fields
 from runbook.view.preview.changed_objects import format_counts, list_hazard_rows
 from runbook.view.preview.stakes import StakesSummary, SummaryRow, cluster_row, format_rows, newer_data_row
 
@@ -129,20 +126,8 @@ def summarize_stakes(
     hazards = {hazard: CountedObjects.from_stored(named) for hazard, named in changes["named"].items()}
     # Another team's change at the time of the mistake is selected too, and its namespace has the smallest count.
     counts = format_counts(screen, changes, max_namespaces=len(changes["namespaces"]))
-    return StakesSummary(rest, summary, [*objects, *counts], list_hazard_rows(hazards, is_counted=True))
-
-
-def format_differences(plan: Plan) -> list[str]:
-    """Return each object that a revert creates, and each field that it changes, with the values of Secrets masked."""
-    if not cluster_objects.revert_entries(plan):
-        return []
-    lines = [f"+ {item.id}" for item in parcel.read_items(plan.deleted_objects)]
-    for update in updates.parse_updates(parcel.read_update_lines(plan.deleted_objects)):
-        is_secret = update.id.kind == "Secret"
-        fields = find_differences(content_of(update.replaced), content_of(update.request), masks=is_secret)
-        lines += format_change(ObjectChange(str(update.id), fields))
-    heading = "WHAT THE REVERT CHANGES, from now to afterwards (+ is created if it is missing)"
-    return [heading, *map(visible, lines), ""] if lines else []
+    first = reverted_fields.format_first_differences(plan, screen)
+    return StakesSummary(rest, summary, [*objects, *counts, *first], list_hazard_rows(hazards, is_counted=True))
 
 
 def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:

@@ -18,9 +18,7 @@ from runbook.base.text import listed, plural, printable
 from runbook.cluster import cluster_api, tools
 from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.comparison.amount import Counted
-from runbook.comparison.count import LossCount
 from runbook.comparison.hazards import names_hazard
-from runbook.comparison.summary import NO_NAMESPACE, OTHER_NAMESPACES
 from runbook.guidance import explanation, own_steps, stakes
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import ROLLBACK_CHECK_IDS
@@ -62,6 +60,7 @@ from runbook.view.preview.changed_objects import describe_namespaces
 from runbook.view.preview.follow_up import ClusterAddOns, describe_task, find_api_host, list_follow_up_tasks
 from runbook.view.report import attempts, data_loss, edit_tasks, hazard_tasks, other_ca
 from runbook.view.report.loss_text import describe_loss
+from runbook.view.report.lost_work import list_lost_work
 
 LASTING_CHECKS = {reference_of_check(check) for check in (check_ids.MEMBERS, check_ids.PEERS)}
 """Checks for members outside the plan. Their advice also holds after the restore."""
@@ -318,7 +317,7 @@ def describe_warning(open_warning: Mapping[str, str]) -> str:
 def document(history: RunHistory, plan: Plan | None) -> dict[str, Any]:
     """Return the loss, the work by hand and the open warnings, for programs."""
     lost = data_loss.find_run_loss(history)
-    revert = _suggest_revert(history, lost.count)
+    revert = _suggest_revert(history)
     return {
         "lost": lost.document(),
         "suggestions": [{"id": "revert-lost-work", "command": step.command, "note": step.note} for step in revert],
@@ -418,21 +417,21 @@ def format_loss(history: RunHistory, plan: Plan | None) -> list[str]:
         else:
             path = printable(counted.listing_path)
             lines += _format_labelled("", f"the list of objects is on the machine that counted them, in {path}")
-    return [*lines, *Screen.current().commands(_suggest_revert(history, lost.count))]
+    return [*lines, *Screen.current().commands(_suggest_revert(history))]
 
 
-def _suggest_revert(history: RunHistory, count: LossCount) -> list[NextStep]:
-    """Return the command that brings back the lost work of one namespace, if the restore has lost any."""
-    with_lost_work = [
-        namespace
-        for namespace, loss in (count.namespaces or {}).items()
-        if namespace not in (NO_NAMESPACE, OTHER_NAMESPACES) and (loss.created or loss.changed)
-    ]
-    if history.generation.is_rollback or not (has_restored(history) and with_lost_work):
+def _suggest_revert(history: RunHistory) -> list[NextStep]:
+    """Return a command for each restore that has lost work. It brings back the work of one namespace."""
+    if history.generation.is_rollback or not has_restored(history):
         return []
-    command = f"runbook revert --plan {_name_plan_file(history)} --run {history.run_id} -n {quote(with_lost_work[0])}"
-    note = "before finish: brings lost work back, --through MOMENT leaves a mistake out"
-    return [NextStep(printable(command), note)]
+    steps = []
+    for run_id, namespace in list_lost_work(history):
+        command = f"runbook revert --plan {_name_plan_file(history)} --run {run_id} -n {quote(namespace)}"
+        note = "before finish: brings lost work back, --through MOMENT leaves a mistake out"
+        if run_id != history.run_id:
+            note = "brings back what the earlier restore has lost, --through MOMENT leaves a mistake out"
+        steps.append(NextStep(printable(command), note))
+    return steps
 
 
 def _name_plan_file(history: RunHistory) -> str:

@@ -30,6 +30,7 @@ from runbook.undelete.content import build_request, content_digest
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.updates import Update, UpdateState
 from runbook.view.preview import repair as repair_view
+from runbook.view.preview import reverted_fields
 from runbook.view.report import aftercare
 from tests.support import repair_plans
 from tests.support.deleted_shop import make_object, terminating
@@ -411,7 +412,7 @@ def test_the_question_shows_a_single_deletion_in_the_namespace_of_another_team(w
     finding = Revertible().ok("", "", {"about": note_ids.CHANGES, **parcel.read_summary(packed)})
     stakes = repair_view.summarize_stakes(plan, RunInputs(), procedure_for_plan(plan), [finding], Screen.current())
     assert "zoo: 1 back" in " ".join(" ".join(stakes.objects).split())
-    assert "+ configmap/zoo/unwanted" in repair_view.format_differences(plan)
+    assert "+ configmap/zoo/unwanted" in reverted_fields.format_differences(plan)
 
 
 def test_a_look_that_is_cut_off_is_not_taken_for_deleted_objects():

@@ -3,7 +3,7 @@
 import pytest
 
 from runbook.procedures.replay import replay
-from runbook.view.report import aftercare
+from runbook.view.report import aftercare, lost_work
 from tests.support.journal_lines import HEADER, line, step
 
 CREATED = {"created": 1, "changed": 0, "deleted": 0}
@@ -43,6 +43,15 @@ def test_programs_get_the_command_with_an_id():
 )
 def test_the_command_names_a_namespace_that_has_lost_work(namespaces, named):
     assert [command.split()[-1] for command in list_revert_commands(namespaces)] == named
+
+
+def test_after_a_second_restore_the_command_names_the_run_that_has_lost_the_work(monkeypatch):
+    first = replay_restore({"ml": CREATED})
+    first.run_id = "first"
+    second = replay_restore({"shop": CHANGED})  # it has only replaced an older state
+    monkeypatch.setattr(lost_work, "_list_superseded_restores", lambda _: [first])
+    monkeypatch.setattr(lost_work, "_source_revision", lambda history: 10 if history is first else 20)
+    assert list(lost_work.list_lost_work(second)) == [("first", "ml")]
 
 
 def test_the_command_names_the_plan_and_the_run(tmp_path):
