@@ -49,12 +49,17 @@ Stamps = Mapping[bytes, Stamp]
 
 def stamps_of(content: Content) -> Stamps:
     """Return the keys of a snapshot."""
+    return unpack_stamps(content.inventory, content.created)
+
+
+def unpack_stamps(live: tuple[str, ...], creations: tuple[str, ...]) -> Stamps:
+    """Return the keys from two packed inventories: of their last changes, and of their creations."""
     stamps = {
         key: Stamp(revision, revision)
-        for key, revision in inventory.unpack(content.inventory)
+        for key, revision in inventory.unpack(live)
         if not key.startswith(CONSTANTLY_WRITTEN_KEYS)
     }
-    for key, created in inventory.unpack(content.created):
+    for key, created in inventory.unpack(creations):
         if key in stamps:
             stamps[key] = Stamp(stamps[key].changed, created)
     return stamps

@@ -14,6 +14,7 @@ from runbook.discovery.draft import Draft
 from runbook.discovery.kept_commands import BY_HAND, Values, place_commands
 from runbook.discovery.plan_hosts import list_plan_hosts, login_for_other_hosts
 from runbook.discovery.planned_paths import find_planned_node, note_replaced_paths
+from runbook.model.chosen_source import split_off_checks
 from runbook.model.login_options import LoginOptions
 from runbook.model.network_address import normalize_host
 from runbook.model.plan import Node, Paths, RestorePlan, Ssh
@@ -43,6 +44,7 @@ class Origin:
     def from_plan(cls, plan: RestorePlan, typed_login: LoginOptions, typed_snapshot: str = "") -> Origin:
         """Read the values from the plan's text."""
         source, accepts_unsigned = split_off_unsigned(typed_snapshot)
+        source, _ = split_off_checks(source)
         return cls(plan, planfile.read_values(plan), typed_login, source, accepts_unsigned)
 
     @property

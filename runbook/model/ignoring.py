@@ -29,11 +29,16 @@ def apply_ignored_checks(findings: Iterable[Finding], plan: Plan, inputs: RunInp
 def _ignore_if_named(finding: Finding, entries: Iterable[IgnoredCheck]) -> Finding:
     for entry in entries:
         if finding.is_ignorable and finding.answers_to(entry.check):
-            reason = f" (reason: {entry.reason})" if entry.reason else ""
-            saw = f"ignored [{finding.reference}]: {finding.saw}{reason}"
-            do = f"if the check is right, {finding.if_ignored}; to prevent that, {finding.do}"
-            rank = max(finding.rank, Rank.IGNORED, key=lambda rank: rank.gravity)
-            return replace(finding, severity=Severity.WARNS, saw=saw, do=do, ignored=True, rank=rank)
+            return mark_ignored(finding, entry.reason)
         if finding.severity is Severity.BLOCKS and not finding.silent and finding.answers_to(entry.check):
             return replace(finding, saw=f"{finding.saw} (this finding is a guard, and cannot be ignored)")
     return finding
+
+
+def mark_ignored(finding: Finding, reason: str = "") -> Finding:
+    """Return the warning that takes the place of a blocking finding."""
+    because = f" (reason: {reason})" if reason else ""
+    saw = f"ignored [{finding.reference}]: {finding.saw}{because}"
+    do = f"if the check is right, {finding.if_ignored}; to prevent that, {finding.do}"
+    rank = max(finding.rank, Rank.IGNORED, key=lambda rank: rank.gravity)
+    return replace(finding, severity=Severity.WARNS, saw=saw, do=do, ignored=True, rank=rank)

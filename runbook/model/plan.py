@@ -274,6 +274,8 @@ class SourceProblem:
 
     saw: str
     do: str
+    offers: tuple[tuple[str, str], ...] = ()
+    """Other sources that the user may name, each with a note."""
 
 
 @dataclass(frozen=True)
@@ -322,10 +324,14 @@ class Snapshot:
     """Once the snapshot is selected from a store."""
     bundle: Bundle | None = None
     """Once the snapshot is fetched for new machines."""
+    bundled_ca: str = ""
+    """Once a backup that runbook has chosen is fetched: Kubernetes' ca.crt from its bundle, if that can be read."""
     by_date: str = ""
     """Once it is fetched: the place of another tool's file, if only its date has chosen it."""
     stamp: str = ""
     """Once it is fetched: the size and the time of another tool's file in its store."""
+    kept_checks: tuple[str, ...] = field(default=(), metadata=derived_from("from"))
+    """The checks that ``check=`` has named; see ``runbook.model.chosen_source``. ``source`` lacks that option."""
     literal: Snapshot | None = None
     """What the plan's text alone says, if a path has turned out to be a directory or packed. The digest covers that, so
     that a run can be continued on a machine without the file."""
@@ -381,6 +387,7 @@ class Snapshot:
             recovery_report=None,
             warnings=(),
             bundle=None,
+            bundled_ca="",
             by_date="",
             stamp="",
         )

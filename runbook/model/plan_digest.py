@@ -18,7 +18,10 @@ _LEFT_OUT: dict[type, str] = {
     model.RepairPlan: f"{_FILE_FIELDS} triage_plan triage_snapshot deleted_objects repair",
     model.IgnoredCheck: "reason",
     model.Ssh: "user_is_default command_timeout",
-    model.Snapshot: "name trouble fingerprints base_copy recovery_report warnings bundle by_date stamp literal",
+    model.Snapshot: (
+        "name trouble fingerprints base_copy recovery_report warnings bundle bundled_ca by_date stamp "
+        "kept_checks literal"
+    ),
     model.Recovery: "decrypt rounds_up",
     model.Cluster: "bump_may_grow",
 }

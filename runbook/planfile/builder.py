@@ -10,6 +10,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from runbook.model import repairs
+from runbook.model.chosen_source import split_off_checks
 from runbook.model.durations import parse_duration
 from runbook.model.host_paths import separate_wal_dir
 from runbook.model.mirrored_pod import MirroredPod
@@ -167,10 +168,11 @@ def _build_nodes(spec: Values, base: Path) -> tuple[Node, ...]:
 
 def build_plan_snapshot(values: Values, base: Path) -> Snapshot:
     """Build the snapshot from valid values of ``spec.snapshot``. Relative paths begin at ``base``."""
-    literal = _build_literal_snapshot(values, base)
+    source, checks = split_off_checks(values["from"])
+    literal = replace(_build_literal_snapshot({**values, "from": source}, base), kept_checks=checks)
     if (url := route_through_store(literal.source, base)) == literal.source:
         return literal
-    return replace(_build_literal_snapshot({**values, "from": url}, base), literal=literal)
+    return replace(_build_literal_snapshot({**values, "from": url}, base), kept_checks=checks, literal=literal)
 
 
 def _build_literal_snapshot(values: Values, base: Path) -> Snapshot:

@@ -14,6 +14,7 @@ from typing import Any
 
 from runbook.base.files import decode_text
 from runbook.model.backup_plan import Backup
+from runbook.model.chosen_source import keeping_checks
 from runbook.model.drill_plan import Drill
 from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import Plan, StoreLocation
@@ -262,6 +263,7 @@ def _validate_document(
         raise other_kind_error(file, kind, problems) if isinstance(kind, OtherKind) else PlanErrors(problems)
     if snapshot:
         snapshot_option.set_source(tree, snapshot)
+    kept_checks = snapshot_option.take_checks(tree) if kind == RESTORE else ()
     faults += destinations.split_destinations(tree)
     point_in_time.make_times_absolute(tree, started=started)
     values, schema_faults = check_against_schema(tree, kind)
@@ -293,6 +295,8 @@ def _validate_document(
     plan_warnings = sort_problems(_to_problem(file, fault, warning=True) for fault in warning_faults)
     if faults:
         raise PlanErrors((_to_problem(file, fault) for fault in faults), plan_warnings)
+    if kept_checks:
+        values["spec"]["snapshot"]["from"] = keeping_checks(values["spec"]["snapshot"]["from"], kept_checks)
     return values, plan_warnings
 
 

@@ -6,6 +6,7 @@ import os
 from datetime import UTC, datetime
 from pathlib import Path
 
+from runbook.model.chosen_source import keeping_checks, split_off_checks
 from runbook.model.recovery_url import snapshot_part, with_absolute_times
 from runbook.model.snapshot_url import OBJECT_STORE_SCHEMES, accepting_unsigned, is_store_reference, split_off_unsigned
 from runbook.planfile import writer
@@ -21,6 +22,7 @@ def make_absolute(typed_source: str) -> str:
     Raises ValueError; its message continues a sentence after the source.
     """
     source, accepts_unsigned = split_off_unsigned(typed_source)
+    source, checks = split_off_checks(source)
     source = with_absolute_times(source, datetime.now(UTC))
     path, separator, options = source.partition("?")
     is_path = bool(path) and "://" not in path and not path.startswith("file:")
@@ -31,6 +33,7 @@ def make_absolute(typed_source: str) -> str:
         source = f"{absolute_path}{separator}{options}"
     if fault := check_snapshot_url(source):
         raise ValueError(fault)
+    source = keeping_checks(source, checks)
     return accepting_unsigned(source) if accepts_unsigned else source
 
 
@@ -43,17 +46,31 @@ def set_source(tree: Mapping, typed_source: str) -> None:
     if not isinstance(snapshot, Mapping):
         return
     source, accepts_unsigned = split_off_unsigned(typed_source)
+    source, checks = split_off_checks(source)
     required = snapshot.items.get("require")
     if isinstance(required, Scalar) and required.text:
         source = route_through_store(source, Path.cwd())  # a directory may be a copy of the store
         if accepts_unsigned or not is_store_reference(snapshot_part(source)):  # only a store has signatures
             del snapshot.items["require"]
             snapshot.items.pop("signedBy", None)
-    snapshot.items["from"] = Scalar(snapshot.items.get("from", snapshot).position, source, plain=False)
+    position = snapshot.items.get("from", snapshot).position
+    snapshot.items["from"] = Scalar(position, keeping_checks(source, checks), plain=False)
     if source.partition("://")[0] not in OBJECT_STORE_SCHEMES:  # the plan's store may be the very thing that is down
         snapshot.items.pop("store", None)
     if source.startswith("member://"):  # a member's data has no fixed checksum, so this is the former source's
         snapshot.items.pop("sha256", None)
+
+
+def take_checks(tree: Mapping) -> tuple[str, ...]:
+    """Remove ``check=`` from the plan's source, so that the rules see the source alone, and return those checks."""
+    spec = tree.items.get("spec")
+    snapshot = spec.items.get("snapshot") if isinstance(spec, Mapping) else None
+    if not isinstance(snapshot, Mapping) or not isinstance(written := snapshot.items.get("from"), Scalar):
+        return ()
+    source, checks = split_off_checks(written.text)
+    if checks:
+        snapshot.items["from"] = Scalar(written.position, source, plain=False)
+    return checks
 
 
 def text_with_source(text: bytes, source: str) -> bytes:

@@ -41,6 +41,17 @@ class NoneFits(StoreTrouble):
     """The store has no snapshot that fits the request; ``what`` describes what it has instead."""
 
 
+class MaybeNewerUnreadable(StoreTrouble):
+    """A snapshot whose metadata file cannot be read may fit better than the ``older`` one, which ``offers`` has."""
+
+    def __init__(self, unreadable: StoreTrouble, store: Store, older: Sidecar) -> None:
+        url = store_file_url(store.url, older.name)
+        self.repair = unreadable.do
+        self.offers = {url: f"takes the older snapshot from {older.at}"}
+        do = f"{unreadable.do}; or name the older snapshot from {older.at}: {url}"
+        super().__init__(unreadable.what, do, unreadable.reason)
+
+
 @dataclass(frozen=True)
 class SelectedSnapshot:
     """A snapshot in a store: ``size`` in bytes as stored. ``sidecar`` is None for another tool's file.
@@ -432,7 +443,7 @@ def find_usable(
         if item.is_good and item.sidecar and (until is None or item.sidecar.taken_at <= until)
     ]
     if not good and (hidden := [item for item in listed.unreadable("", None, until) if item in items]):
-        raise _unreadable_error(hidden[0], "")
+        raise _unreadable_error(hidden[0])
     if not good and (unsigned := signatures.list_unsigned(items, until)):
         raise signatures.Unsigned(store, unsigned[0].name)
     if not good:
@@ -468,14 +479,12 @@ def require_no_gap(store: Store, listed: catalogue.Catalogue, chosen: Sidecar, u
     """Raise StoreTrouble if a snapshot with an unreadable sidecar may fit better than the chosen one."""
     aliases = sorted(cluster_names.all_names_of(listed.items, chosen.cluster))
     if hidden := [item for name in aliases for item in listed.unreadable(name, chosen.taken_at, until)]:
-        raise _unreadable_error(hidden[0], f"; or name the older snapshot from {chosen.at}: {store.url}/{chosen.name}")
+        raise MaybeNewerUnreadable(_unreadable_error(hidden[0]), store, chosen)
 
 
-def _unreadable_error(item: catalogue.CatalogueItem, otherwise: str) -> StoreTrouble:
+def _unreadable_error(item: catalogue.CatalogueItem) -> StoreTrouble:
     cause = item.trouble or StoreTrouble(item.why, "")
-    return StoreTrouble(
-        f"{item.name} may be the snapshot that was asked for: {cause.what}", cause.do + otherwise, cause.reason
-    )
+    return StoreTrouble(f"{item.name} may be the snapshot that was asked for: {cause.what}", cause.do, cause.reason)
 
 
 def _select_by_name(store: Store, name: str) -> SelectedSnapshot:

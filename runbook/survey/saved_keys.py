@@ -52,7 +52,7 @@ FORMS: Forms = {
         when_set="in_doubt strangers given_up older",
         zero_if_unknown="revision",
     ),
-    snapshot.UnreadSource: Form("url why is_damaged"),
+    snapshot.UnreadSource: Form("url why is_damaged", when_set="was_found"),
     snapshot.SearchedPlace: Form("place saw limit"),
     etcd.ClusterFacts: Form(
         "members voters snapshot survivor complete alarms compacted logged deletions found roster unconfigured "

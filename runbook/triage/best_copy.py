@@ -23,7 +23,7 @@ from runbook.survey.facts.snapshot import FoundCopy, SearchedPlace, SnapshotCand
 from runbook.triage import given_snapshot
 from runbook.triage.unread_source import find_unread_source
 
-_HELD_BACK = "it is the best copy that could be read, but the source that you named may be newer"
+_HELD_BACK = "it is the best copy that could be read, but {} may be newer"
 _UNDECIDED = "nothing shows which history the cluster ran last, so you must choose"
 
 
@@ -228,14 +228,16 @@ def _describe_copies(
                 copy.source, recipients=source.recipients, cluster=source.cluster, is_database=source.is_database
             )
         is_compared = copy.source in planned or (copy.kind is CopyKind.MEMBER and not copy.unusable)
-        is_held_back = copy == ranking.chosen and cluster.must_wait_for_named_source(copy.source)
+        reason = ranking.explain(copy)
+        if cluster.unread_source and copy == ranking.chosen and cluster.must_wait_for_named_source(copy.source):
+            reason = _HELD_BACK.format(cluster.unread_source.title)
         lacked = ranking.lacked_by(copy) if is_compared else []
         timings = {other.source: judge_timing(other, copy) for other in lacked}
         yield FoundCopy(
             source=copy.source,
             kind=copy.kind,
             state=copy.state,
-            reason=_HELD_BACK if is_held_back else ranking.explain(copy),
+            reason=reason,
             revision=copy.revision,
             last_write=copy.last_write,
             chosen=copy == ranking.chosen,

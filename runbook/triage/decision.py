@@ -66,7 +66,7 @@ def decide(situation: Situation) -> list[Way]:
 
 
 def _hold_back_other_copies(ways: Mapping[Cure, Way], situation: Situation) -> dict[Cure, Way]:
-    """Recommend no other backup or set-aside copy while the source that the user has named cannot be read."""
+    """Recommend no other backup or set-aside copy while a source that may be newer cannot be read."""
     cluster = situation.cluster
     best = min(ways.values(), key=_sort_key)
     has_only_withheld_copies = (
@@ -75,7 +75,7 @@ def _hold_back_other_copies(ways: Mapping[Cure, Way], situation: Situation) -> d
     must_wait = has_only_withheld_copies or cluster.must_wait_for_named_source(best.source)
     if not (cluster.unread_source and best.rank <= Rank.OTHERWISE and must_wait):
         return dict(ways)
-    why_not = "the source that you named may be newer"
+    why_not = f"{cluster.unread_source.title} may be newer"
     held = {
         cure: replace(way, rank=Rank.HELD_BACK if way is best else Rank.OFFER, why_not=why_not)
         for cure, way in ways.items()

@@ -37,6 +37,7 @@ from runbook.survey.requests import PATIENT_TIMEOUT, etcdctl
 from runbook.triage import best_copy, depth, etcd_hashes, given_snapshot, membership, unexamined, unnamed_hosts
 from runbook.triage.choices import assume_history_is_right
 from runbook.triage.decision import decide
+from runbook.triage.former_data import find_former_directories
 from runbook.triage.last_history import with_last_history
 from runbook.triage.search import CopySearch
 from runbook.triage.situation import Situation
@@ -242,6 +243,10 @@ def _with_copies(cluster: ClusterFacts, visit: DiskVisit, disks: Sequence[HostDi
         cluster = replace(cluster, snapshot=search.find_best_backup(cluster, disks, on_hosts=False))
     # The next compaction would end an undelete, so a deletion does not wait for this.
     is_asked = visit.deep or (search.given.url and not is_undo_window_closing(cluster))
+    may_have_gone_back = cluster.has_quorum and not visit.monitor and not is_undo_window_closing(cluster)
+    if may_have_gone_back and cluster.survivor and visit.plan.is_stacked:
+        search.former_directories = find_former_directories(visit.hosts, visit.nodes, disks)
+        is_asked = is_asked or bool(search.former_directories)
     # Whatever brings a quorum back starts the members' data: a plan, a former manifest, or a person's work.
     if cluster.survivor and (is_asked or not cluster.has_quorum):
         return best_copy.with_copies_beside_members(

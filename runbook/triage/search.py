@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from runbook.base.errors import Refused
 from runbook.checks.preflight.newest_data import ca_question
@@ -43,6 +43,8 @@ class CopySearch:
     visits: Sequence[Visit]
     facts: Facts
     exit_stack: contextlib.ExitStack
+    former_directories: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """By host, the ``member`` directories that a former manifest names. They may be outside the usual places."""
     _backups: Backups | None = None
 
     def judge_members(
@@ -93,7 +95,9 @@ class CopySearch:
             for host, (visit_target, host_facts) in zip(backups.hosts, self._answering_hosts(), strict=True):
                 disk_target = target_of(host_facts, len(self.seen)) if host.unplanned_address else visit_target
                 disk_target = replace(disk_target, host=replace(disk_target.node, name=host.name))
-                for hit in backups.list_data_directories(host):
+                hits = {path: search.Hit(path) for path in self.former_directories.get(host.name, ())}
+                hits |= {hit.path: hit for hit in backups.list_data_directories(host)}
+                for hit in hits.values():
                     disk = stack.enter_context(contextlib.closing(HostDisk(disk_target, member_dir=hit.path)))
                     aside.append(SetAsideDirectory(disk, hit.path, host.why_withheld(hit), host.unplanned_address))
             yield aside

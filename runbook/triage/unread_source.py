@@ -1,4 +1,4 @@
-"""Decide whether the store that the user has named could be read well enough to recommend another copy."""
+"""Decide whether enough could be read to recommend a copy: of the named source, and of the backups on the hosts."""
 
 from __future__ import annotations
 
@@ -15,7 +15,17 @@ from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource, is_pa
 
 
 def find_unread_source(backups: Backups, offers: Sequence[CopyOffer], ranking: Ranking) -> UnreadSource | None:
-    """Return what could not be read of the named source, if that may be newer than the other copies."""
+    """Return what could not be read, if that may be newer than the other copies."""
+    if unread := _find_unread_in_named_source(backups, offers, ranking):
+        return unread
+    if file := backups.find_newer_encrypted(ranking):
+        return UnreadSource(file.copy.source, str(NewerBackupUnread(file)).removesuffix("."), was_found=True)
+    return None
+
+
+def _find_unread_in_named_source(
+    backups: Backups, offers: Sequence[CopyOffer], ranking: Ranking
+) -> UnreadSource | None:
     given = backups.given
     store = given.store
     # If the named source is chosen by its metadata file, the way that restores it asks for the key.

@@ -60,7 +60,8 @@ def collect_advice_of_refusal(responder: LabDriver) -> list[str]:
 
 
 def type_command(responder: LabDriver, command: str) -> None:
-    responder.runbook(*shlex.split(command)[1:])
+    words = shlex.split(command)[1:]
+    responder.runbook(*words, *([] if "--yes" in words else ["--yes"]))
 
 
 def test_a_serving_cluster_is_restored_as_it_is_planned(responder: LabDriver) -> None:
@@ -122,6 +123,19 @@ def test_the_first_printed_command_keeps_the_writes_of_a_newer_disk(responder: L
     from_disk, *_ = collect_advice_of_refusal(responder)
     type_command(responder, from_disk)
     assert responder.get("m1", ORDERS) == "paid"
+
+
+def test_data_that_was_moved_aside_blocks_only_until_a_restore_has_given_it_up(responder: LabDriver) -> None:
+    write_to_the_database(responder, ORDERS, "paid")
+    kill_etcd(responder.lab, "m1", "mv /var/lib/etcd/member /var/lib/etcd/member.bak")
+    from_directory, from_backup, *_ = collect_advice_of_refusal(responder)
+    assert "member.bak" in from_directory
+    type_command(responder, from_backup)
+    assert responder.get("m1", ORDERS) == "saved"
+
+    kill_etcd(responder.lab, "m1", DESTROY_DISK)
+    responder.runbook("run", responder.plan, "--yes")
+    assert responder.get("m1", ORDERS) == "saved"
 
 
 @pytest.mark.parametrize("with_log", [pytest.param(False, id="a snapshot"), pytest.param(True, id="a shipped log")])

@@ -3,23 +3,25 @@
 from __future__ import annotations
 
 import base64
-import contextlib
 import json
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from runbook.checks.preflight.newer_disk import CopySearch
 from runbook.checks.runner import inspect
 from runbook.cluster.key_listing import LIST_SCRIPT
 from runbook.comparison.changes import Changes
 from runbook.comparison.summary import summarize
-from runbook.members.recovery.newer_disk import NewerDisk
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan, Snapshot, StoreLocation
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.sources.copies.copy import Copy
+from runbook.survey.copies.better_copies import BetterCopy, Comparison
 from tests.support.cluster_data import Keys, snapshot_of
 from tests.support.fake.clock import FakeClock
 from tests.support.healthy_cluster import (
@@ -66,6 +68,10 @@ def serve(keys: Keys, hosts: Sequence[str] = NAMES) -> Change:
     return change
 
 
+def lose_leader(target: Target, command: Command, result: Result) -> Result:
+    return replace(result, out=re.sub(r'"leader": \d+', '"leader": 0', result.out))
+
+
 def serve_objects(objects: Sequence[str]) -> Change:
     """Let the first member list these objects for the cluster."""
     rows = [name.replace(" ", f" {revision} {revision} ") for revision, name in enumerate(objects, 2)]
@@ -92,13 +98,11 @@ def choose_latest(plan: Plan) -> Plan:
     return plan.with_snapshot(replace(plan.as_restore.snapshot, source=source, store=store, name="a.db.zst"))
 
 
-def find_newer_orders(*_: object) -> NewerDisk:
-    return NewerDisk("member://freshest", "m2", LIVING, summarize(Changes([b"/registry/configmaps/default/orders"])))
+def find_newer_orders(*_: object) -> CopySearch:
+    summary = summarize(Changes([b"/registry/configmaps/default/orders"]))
+    return CopySearch(Comparison([BetterCopy(Copy("member://freshest", revision=LIVING), summary)]))
 
 
-def find_on_disks(
-    patch: pytest.MonkeyPatch, find: Callable[..., NewerDisk | None] = find_newer_orders, disks=()
-) -> None:
-    """Let this function stand for the comparison of the disks, which needs real hosts."""
-    patch.setattr("runbook.checks.preflight.newer_disk.open_host_disks", lambda _: contextlib.nullcontext(disks))
-    patch.setattr("runbook.members.recovery.newer_disk.find_newer_disk", find)
+def find_on_disks(patch: pytest.MonkeyPatch, search: Callable[..., CopySearch] = find_newer_orders) -> None:
+    """Let this function stand for the search of the hosts, which needs real ones."""
+    patch.setattr("runbook.checks.preflight.newer_disk.search_hosts", search)

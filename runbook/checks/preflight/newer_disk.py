@@ -1,42 +1,64 @@
-"""Keep a backup that runbook has chosen from replacing newer data on the disks of a cluster without quorum."""
+"""Keep a backup that runbook has chosen from replacing newer data that the hosts still have."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from dataclasses import dataclass, replace
+import contextlib
+import functools
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 
-from runbook.checks.facts.cluster import STATUS
-from runbook.checks.preflight.running_cluster import RUNNING_CLUSTER, find_foreign_members, find_serving_members
+from runbook.base.background import await_result, run_in_thread
+from runbook.checks.facts.cluster import STATUS, member_statuses
+from runbook.checks.facts.host import CONFIG, member_configs
+from runbook.checks.preflight.running_cluster import (
+    RUNNING_CLUSTER,
+    find_foreign_members,
+    find_serving_members,
+    parse_identities,
+)
 from runbook.checks.preflight.snapshot_content import ContentCheck, content_in
 from runbook.checks.surveyed import ExaminingCheck
+from runbook.cluster.identity import BY_KUBEADM, setup_of
 from runbook.comparison.summary import describe_by_kind, first_names
 from runbook.etcd_files.format.content import Content
-from runbook.members.recovery import newer_disk
-from runbook.members.recovery.disks import open_host_disks
+from runbook.hosts.commands import is_member
+from runbook.members.recovery.disks import Disk, HostDisk, open_host_disks
 from runbook.model.check import Answers
+from runbook.model.chosen_source import NEWER_DISK, keeping_checks, list_choice_checks
 from runbook.model.earlier_look import HAD_QUORUM
 from runbook.model.finding import OTHER_SOURCES, Finding, Rank
-from runbook.model.plan import Plan, Snapshot
-from runbook.model.recovery_url import is_choice_left_open, pin_shipped_log
+from runbook.model.fork import Forks
+from runbook.model.plan import Node, Plan, Snapshot, StoreLocation
+from runbook.model.recovery_url import pin_shipped_log
 from runbook.model.stakes import ServiceLevel
-from runbook.model.step import RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.planfile.sources import store_file_url
+from runbook.sources.copies.newer_unread import NewerBackupUnread
+from runbook.sources.copies.search import Listing, search_command
+from runbook.stores.base import Store
+from runbook.stores.host import HostStore
+from runbook.stores.registry import open_store
+from runbook.survey.copies import better_copies
+from runbook.survey.copies.backups import SearchedHost
+from runbook.survey.copies.better_copies import BetterCopy, ChosenBackup, Comparison
+from runbook.survey.copies.disk_copies import SetAsideDirectory, find_workspaces
+from runbook.survey.facts.etcd import ClusterFacts, MemberFacts
 
 
 @dataclass(frozen=True)
-class DiskSearch:
-    """What the disks have shown. ``failure`` says why they could not all be compared."""
+class CopySearch:
+    """What the hosts have shown. ``failure`` says why their copies could not all be compared."""
 
-    newer: newer_disk.NewerDisk | None = None
+    found: Comparison = field(default_factory=Comparison)
     has_quorum: bool = False
     failure: str = ""
 
 
-class NewerDisk(ContentCheck, ExaminingCheck[DiskSearch], id="NewerDisk"):
-    """No disk has newer data than the backup that runbook chose.
+class NewerDisk(ContentCheck, ExaminingCheck[CopySearch], id="NewerDisk"):
+    """No host has newer data than the backup that runbook chose.
 
-    The disks are copied to your machine only if the cluster has no quorum.
+    The hosts are searched as by `triage`, unless the cluster serves the backup's data or a later state of it.
     """
 
     rank = Rank.NEWER_DATA
@@ -44,72 +66,172 @@ class NewerDisk(ContentCheck, ExaminingCheck[DiskSearch], id="NewerDisk"):
     always_recorded = True
     needs_download = True
     advice = (
-        "Type one of the two commands that the error prints. The first restores the disk's newer data. The second "
-        "names the backup, and so says that you accept the loss."
+        "Type one of the commands that the error prints. The first restores the newer data. The last one names the "
+        "backup, and so says that you accept the loss."
     )
     guards = "a backup could replace newer data that can still be restored"
-    collectors = (STATUS, RUNNING_CLUSTER)
-    optional_facts = (STATUS.field, RUNNING_CLUSTER.field)
-    """If a member does not say that it has a quorum, its disk is read."""
+    collectors = (STATUS, RUNNING_CLUSTER, CONFIG)
+    optional_facts = (STATUS.field, RUNNING_CLUSTER.field, CONFIG.field)
+    """If a member does not say that it has a quorum, its host is searched."""
 
     def applies(self, plan: Plan) -> bool:
         """Apply only if runbook has chosen the backup. A name, a moment and a checksum are a person's choice."""
         snapshot = plan.as_restore.snapshot
-        backup = snapshot.base or snapshot
-        return snapshot.is_fetched and is_choice_left_open(snapshot.source) and not backup.sha256
+        is_at_hand = snapshot.is_fetched or not snapshot.needs_supply
+        return is_at_hand and NEWER_DISK in list_choice_checks(snapshot)
 
-    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> DiskSearch:
-        """Compare the disks with the backup, unless the backup's cluster has a quorum.
+    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
+        """Return the search for copies."""
+        return _search_questions(target.node, 0, ()) if is_member(target) else ()
 
-        A quorum of an empty cluster, or of another one, does not count.
+    def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> CopySearch:
+        """Search the hosts, unless a quorum serves data that continues the backup.
+
+        The quorum of an empty cluster, of another cluster, or of older data does not count.
         """
         content = content_in(answers)
         if not content or inputs.without_snapshot:
-            return DiskSearch()
+            return CopySearch()
         foreign = find_foreign_members(answers, content)
-        if find_serving_members(answers) - foreign or _was_accepted_while_serving(inputs):
-            return DiskSearch(has_quorum=True)
-        members = [node for node in RUNNING_CLUSTER.of(answers) if node.name not in inputs.absent]
-        if set(members) <= foreign:
-            return DiskSearch()
-        snapshot = plan.as_restore.snapshot
-        backup = newer_disk.ChosenBackup(content, _name_backup(snapshot), snapshot.base_copy or snapshot.path)
+        serving = find_serving_members(answers) - foreign
+        statuses = member_statuses(answers)
+        if any(statuses[node].revision >= content.revision for node in serving) or _was_accepted_while_serving(inputs):
+            return CopySearch(has_quorum=True)
+        members = [Target(plan, inputs, node) for node in RUNNING_CLUSTER.of(answers) if node.name not in inputs.absent]
+        if not members:
+            return CopySearch()
         try:
-            with open_host_disks([Target(plan, inputs, node) for node in members]) as disks:
-                newer = newer_disk.find_newer_disk(disks, backup)
-                unanswered = [f"{disk.name}: {disk.read_error}" for disk in disks if disk.is_host_silent]
-                return DiskSearch(newer, failure="; ".join(unanswered))
+            return search_hosts(_describe_backup(plan, content), members, foreign | serving, answers, hosts)
         except OSError as error:
-            return DiskSearch(failure=f"this machine: {error.strerror or error}")
+            return CopySearch(failure=f"this machine: {error.strerror or error}")
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
-        """Block if a disk is newer, and offer both sources. Other checks warn of a disk that cannot be read."""
+        """Block if a copy is newer, and offer each source. Other checks warn of a disk that cannot be read."""
         search = self.examine_result(answers)
-        pinned = _pin_backup(plan.as_restore.snapshot)
+        snapshot = plan.as_restore.snapshot
+        other_checks = [check for check in list_choice_checks(snapshot) if check != NEWER_DISK]
+        pinned = keeping_checks(_pin_backup(snapshot), other_checks)
+        restorable = [found for found in search.found.better if found.is_restorable]
         if search.has_quorum:
             yield self.ok("", "the cluster has a quorum, so its disks were not read", HAD_QUORUM)
-        elif newer := search.newer:
-            saw = (
-                f"the disk of {newer.host} has newer data than the backup: it is at revision {newer.revision}, and the "
-                f"backup at {content.revision}; changes since the backup: {describe_by_kind(newer.summary)}; "
-                f"for example: {first_names(newer.summary)}"
-            )
-            do = f"restore from {newer.source} to keep these changes, or name the backup to discard them"
-            sources = {
-                newer.source: "restores the newer data from the disk",
-                pinned: "restores the backup, and discards the newer data",
-            }
+        elif restorable:
+            saw = "; ".join(_describe_better_copy(found, content) for found in restorable)
+            do = f"restore from {restorable[0].copy.source} to keep these changes, or name the backup to discard them"
+            sources = {found.copy.source: "restores the newer data" for found in restorable}
+            sources[pinned] = "restores the backup, and discards the newer data"
             yield replace(self.blocks("", saw, do), data={OTHER_SOURCES: sources})
         elif search.failure:
-            saw = f"it is unknown whether a disk has newer data, because a disk could not be copied ({search.failure})"
+            saw = f"it is unknown whether a host has newer data, because the comparison failed ({search.failure})"
             do = "fix that failure, or name the backup"
             sources = {
-                plan.as_restore.snapshot.source: "compares the disks again",
+                keeping_checks(snapshot.source, snapshot.kept_checks): "compares the disks again",
                 pinned: "restores the backup, and discards any newer data",
             }
             yield replace(self.blocks("", saw, do), data={OTHER_SOURCES: sources})
+        elif search.found.encrypted:
+            unread = NewerBackupUnread(search.found.encrypted)
+            checks = list_choice_checks(snapshot)
+            sources = {keeping_checks(source, checks): note for source, note in unread.offers.items()}
+            sources[pinned] = "restores the older backup, and loses the newer data"
+            yield replace(self.blocks("", unread.what, unread.do), data={OTHER_SOURCES: sources})
+        elif search.found.better:
+            for found in search.found.better:
+                saw = f"{_describe_better_copy(found, content)}; {found.copy.withheld or 'it could not be read'}"
+                yield self.warns("", saw, "if you trust that copy and need its writes, name it with --snapshot")
         else:
-            yield self.ok("", "no readable disk continues the backup with later changes to objects")
+            yield self.ok("", "no readable copy on the hosts continues the backup with later changes to objects")
+
+
+def search_hosts(
+    backup: ChosenBackup, members: Sequence[Target], behind: Collection[Node], answers: Answers, hosts: Hosts
+) -> CopySearch:
+    """Compare all copies on the members' hosts with the backup. Raises OSError for this machine's disk.
+
+    ``behind`` are the members whose running etcd has shown that their own data does not continue the backup.
+    """
+    plan, inputs = members[0].plan, members[0].inputs
+    with contextlib.ExitStack() as stack:
+        to_read = [] if all(target.node in behind for target in members) else members
+        reading = run_in_thread(functools.partial(_read_members, backup, plan, to_read, answers, stack))
+        try:
+            searched = _list_copies(members, answers, hosts)
+        finally:
+            cluster, disks = await_result(reading)
+        store_at = functools.cache(functools.partial(_open_host_store, plan, stack))
+        forks = Forks.for_members(node.peer_urls for node in plan.members).add(plan.as_restore.forks.recorded)
+        backups = better_copies.open_backups(backup, searched, store_at, plan.members, cluster.setup, forks, inputs.run)
+        set_aside = [
+            SetAsideDirectory(
+                stack.enter_context(contextlib.closing(HostDisk(target, member_dir=hit.path))),
+                hit.path,
+                host.why_withheld(hit),
+            )
+            for target, host in zip(members, searched, strict=True)
+            for hit in backups.list_data_directories(host)
+        ]
+        found = better_copies.find_better_copies(backup, cluster, disks, set_aside, backups)
+    all_disks = (*disks, *(directory.disk for directory in set_aside))
+    failures = [f"{disk.name}: {disk.read_error}" for disk in all_disks if disk.is_host_silent]
+    failures += [f"{host.name}: the search for data directories failed" for host in searched if not host.data.finished]
+    return CopySearch(found, failure="; ".join(dict.fromkeys(failures)))
+
+
+def _search_questions(node: Node, etcd_user: int, workspaces: Sequence[str]) -> list[Command]:
+    return [
+        replace(search_command("backups", node.paths, etcd_user, workspaces), parallel=True),
+        replace(search_command("set_aside", node.paths, etcd_user, workspaces), parallel=True),
+    ]
+
+
+def _list_copies(members: Sequence[Target], answers: Answers, hosts: Hosts) -> list[SearchedHost]:
+    users = {node: config.user or 0 for node, config in member_configs(answers).items()}
+    results = hosts.ask(
+        {
+            target.name: _search_questions(target.node, users.get(target.node, 0), find_workspaces(target.node))
+            for target in members
+        }
+    )
+    searched = []
+    for target in members:
+        files, data = map(Listing.parse, results[target.name])
+        searched.append(SearchedHost(target.name, files, data))
+    return searched
+
+
+def _read_members(
+    backup: ChosenBackup, plan: Plan, members: Sequence[Target], answers: Answers, stack: contextlib.ExitStack
+) -> tuple[ClusterFacts, Sequence[Disk]]:
+    disks = stack.enter_context(open_host_disks(members))
+    serving = find_serving_members(answers)
+    facts = []
+    for target, disk in zip(members, disks, strict=True):
+        facts.append(MemberFacts(target.node, has_database=bool(disk.applied), serves=target.node in serving))
+        if target.node not in serving:
+            disk.assume_no_quorum()
+    setup = setup_of(plan)
+    identities = parse_identities(answers) if setup == BY_KUBEADM else {}
+    has_setup_object = {node.name: identity.kubeadm_config for node, identity in identities.items()}
+    return better_copies.judge_members(backup, facts, disks, has_setup_object, setup), disks
+
+
+def _open_host_store(plan: Plan, stack: contextlib.ExitStack, url: str) -> Store:
+    store = open_store(StoreLocation(url), plan)
+    store.signed_by = ()  # as in triage, the plan's signature is only required of its own store
+    if isinstance(store, HostStore):
+        stack.callback(store.close)
+    stack.enter_context(store.cached_listing())
+    return store
+
+
+def _describe_better_copy(found: BetterCopy, backup: Content) -> str:
+    saw = (
+        f"{found.copy.source} has newer data than the backup: it is at revision {found.copy.revision}, and the backup "
+        f"at {backup.revision}"
+    )
+    if found.summary is None:
+        return saw
+    changes = describe_by_kind(found.summary)
+    return f"{saw}; changes since the backup: {changes}; for example: {first_names(found.summary)}"
 
 
 def _was_accepted_while_serving(inputs: RunInputs) -> bool:
@@ -122,6 +244,12 @@ def _was_accepted_while_serving(inputs: RunInputs) -> bool:
     return was_approved_with_quorum or had_quorum or inputs.was_revived
 
 
+def _describe_backup(plan: Plan, content: Content) -> ChosenBackup:
+    snapshot = plan.as_restore.snapshot
+    file = None if snapshot.node else snapshot.base_copy or snapshot.path
+    return ChosenBackup(content, _name_backup(snapshot), file, snapshot.place_of_backups)
+
+
 def _pin_backup(snapshot: Snapshot) -> str:
     """Return the source that names the same backup, with as much of its shipped log as was applied."""
     report = snapshot.recovery_report
@@ -132,5 +260,7 @@ def _pin_backup(snapshot: Snapshot) -> str:
 
 def _name_backup(snapshot: Snapshot) -> str:
     """Return the source that names the same backup, without its shipped log."""
+    if not (snapshot.base or snapshot).store:
+        return snapshot.source if snapshot.node else snapshot.path.absolute().as_uri()
     report = snapshot.recovery_report
     return store_file_url(snapshot.place_of_backups, report.base if report else snapshot.name)

@@ -8,6 +8,7 @@ from datetime import UTC, datetime, timedelta
 from runbook.base.text import duration, utc
 from runbook.base.untrusted import parse_digits
 from runbook.checks.facts.cluster import STATUS, member_statuses
+from runbook.checks.preflight.cluster_in_use import ClusterInUse
 from runbook.checks.preflight.data_loss import find_time_of_data
 from runbook.checks.preflight.running_cluster import RUNNING_CLUSTER, find_serving_members, parse_identities
 from runbook.checks.preflight.snapshot_content import ContentCheck
@@ -17,14 +18,16 @@ from runbook.cluster.kubeadm_certificates import kubeconfig_directory, kubernete
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member, is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.chosen_source import BACKUPS_CLUSTER, list_choice_checks
 from runbook.model.finding import Finding, Rank, Severity
+from runbook.model.ignoring import ignores_any, mark_ignored
 from runbook.model.known_answers import MISSING_FILE
 from runbook.model.plan import Plan
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.snapshot_url import parse_reference, split_off_unsigned
 from runbook.model.step import Command, RunInputs, Target
-from runbook.model.unknown_answer import OWN_QUESTION
-from runbook.sources.foreign.belonging import UNPROVEN, find_objection, is_certain
+from runbook.model.unknown_answer import OWN_QUESTION, UnknownAnswer
+from runbook.sources.foreign.belonging import UNPROVEN, find_objection, public_keys
 from runbook.sources.newer_places import rank_source_warning
 
 LAST_WRITE_SCRIPT = shell("log_written", "newest_data.WRITTEN")
@@ -148,14 +151,18 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
 
 
 class BackupsCluster(ContentCheck, id="BackupsCluster"):
-    """The newest backup in the directory is from this cluster.
+    """The backup that runbook chose is from this cluster.
 
-    If an installed cluster serves, the check `cluster-in-use` decides instead.
+    It must share a CA with the hosts. Another tool's backup must also have the cluster's UID, or else its members.
     """
 
     rank = Rank.OTHER_CLUSTER
-    advice = "Name one file in `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster."
+    advice = (
+        "Correct `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster. If the cluster was "
+        "reinstalled, or if its CA was replaced, ignore this check."
+    )
     guards = "the data of another cluster could replace this cluster's data"
+    if_ignored = "this cluster gets the objects of another cluster, and its controllers act on them"
     why_unchanging = (
         "The run is bound to the snapshot's checksum. If another cluster appears on the hosts, "
         "runbook sees that as new data."
@@ -165,38 +172,60 @@ class BackupsCluster(ContentCheck, id="BackupsCluster"):
     """All hosts have the same CA, and all members have the same cluster."""
 
     def applies(self, plan: Plan) -> bool:
-        """Apply only if runbook chose the backup by its date.
+        """Apply only if runbook chose the backup.
 
         A file that a person has named may be from another cluster on purpose, so other checks only warn of it.
         """
-        return bool(plan.as_restore.snapshot.by_date)
+        snapshot = plan.as_restore.snapshot
+        is_at_hand = snapshot.is_fetched or not snapshot.needs_supply
+        return bool(snapshot.by_date) or (is_at_hand and BACKUPS_CLUSTER in list_choice_checks(snapshot))
+
+    def can_do_without(self, plan: Plan, answers: Answers, unknown: UnknownAnswer) -> bool:
+        """Let a CA that cannot be read only warn, unless nothing but its date has chosen the backup."""
+        return not plan.as_restore.snapshot.by_date or super().can_do_without(plan, answers, unknown)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Ask for the cluster's CA."""
         return [ca_question(target)] if is_node(target) else ()
+
+    def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Let other CAs pass if `cluster-in-use` is ignored, which already says that another cluster is meant."""
+        is_meant = ignores_any(plan, inputs, ClusterInUse.reference())
+        for finding in super().judge(plan, inputs, answers):
+            yield mark_ignored(finding) if is_meant and finding.is_ignorable else finding
 
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Compare the backup with the hosts' CA and cluster UID.
 
         An etcd without kubeadm's ConfigMap may have started empty, so its UID does not count.
         """
+        source = plan.as_restore.snapshot
+        name = source.by_date or source.display_name
         installed = {node: running for node, running in parse_identities(answers).items() if running.kubeadm_config}
         uids = {running.uid for running in installed.values() if running.uid}
-        if uids and content.identity.uid and not find_serving_members(answers).isdisjoint(installed):
-            return
-        cas = [ca.out for _, (ca,) in hosts_that_answered(answers, plan.nodes)]
-        source = plan.as_restore.snapshot
-        if why := find_objection(content, plan.members, cas, uids):
+        has_uids = bool(uids and content.identity.uid)
+        host_keys = public_keys(ca.out for _, (ca,) in hosts_that_answered(answers, plan.nodes))
+        backup_keys = public_keys((*content.authorities, *content.join_authorities, source.bundled_ca))
+        has_cas = bool(host_keys and backup_keys)
+
+        # The UID of a cluster that serves is left to the check `cluster-in-use`.
+        is_judged_by_uid = has_uids and find_serving_members(answers).isdisjoint(installed)
+        is_judged_by_members = not (has_uids or has_cas)
+        why = find_objection(content, plan.members, (), uids) if is_judged_by_uid or is_judged_by_members else ""
+        if source.by_date and why:
             do = (
                 "name one file in spec.snapshot.from: a backup of this cluster, "
                 "or this backup if you really want to restore it"
             )
-            yield self.blocks("", f"the newest good backup is {source.by_date}, but {why}", do)
-        elif not is_certain(content, cas, uids):
-            saw = f"runbook cannot confirm that {source.by_date} is from this cluster: {UNPROVEN}"
+            yield self.blocks("", f"the newest good backup is {name}, but {why}", do)
+        elif has_cas and host_keys.isdisjoint(backup_keys):
+            saw = f"{name} and the hosts have different CAs, so that backup seems to be from another cluster"
+            yield self.predicts("", saw, "correct spec.snapshot.from, or the hosts in the plan")
+        elif is_judged_by_members and not source.fingerprints:  # another check compares those
+            saw = f"runbook cannot confirm that {name} is from this cluster: {UNPROVEN}"
             yield self.warns("", saw, "make sure that no other cluster writes its backups there")
         else:
-            yield self.ok("", f"runbook found no sign that {source.by_date} is from another cluster")
+            yield self.ok("", f"runbook found no sign that {name} is from another cluster")
 
 
 def ca_question(target: Target) -> Command:

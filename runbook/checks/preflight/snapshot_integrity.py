@@ -23,7 +23,7 @@ from runbook.etcd_files.format.trailer import TRAILER, SnapshotFacts
 from runbook.hosts.commands import read_only_script, runtime_command, ssh_command
 from runbook.model import check_ids
 from runbook.model.check import Answers, hosts_that_answered
-from runbook.model.finding import SETTLED_BY_RESTORE, Finding, Rank, Severity
+from runbook.model.finding import OTHER_SOURCES, SETTLED_BY_RESTORE, Finding, Rank, Severity
 from runbook.model.known_answers import ANY_EXIT_CODE
 from runbook.model.plan import Node, Plan, SourceProblem
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -133,7 +133,8 @@ class SnapshotWhole(LookingCheck[FileFacts], id=check_ids.SNAPSHOT_WHOLE):
         self, plan: Plan, inputs: RunInputs, host: str, facts: SnapshotFacts | SourceProblem
     ) -> Iterator[Finding]:
         if isinstance(facts, SourceProblem):
-            yield self.blocks(host, facts.saw, facts.do)
+            offers = {OTHER_SOURCES: dict(facts.offers)} if facts.offers else {}
+            yield replace(self.blocks(host, facts.saw, facts.do), data=offers)
             return
         path = plan.as_restore.snapshot.display_name
         changed = self.report_if_replaced(inputs, host, path, facts.sha256)

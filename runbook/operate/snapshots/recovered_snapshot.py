@@ -68,7 +68,9 @@ def build_snapshot(
     snapshot = replace(
         plan.snapshot, path=path, recovery_report=report_with_base, fingerprints=base.fingerprints if base else ()
     )
-    return replace(plan, snapshot=replace(snapshot, bundle=base.bundle, by_date=base.by_date) if base else snapshot)
+    if base:
+        snapshot = replace(snapshot, bundle=base.bundle, bundled_ca=base.bundled_ca, by_date=base.by_date)
+    return replace(plan, snapshot=snapshot)
 
 
 def _replay_log_on_base(

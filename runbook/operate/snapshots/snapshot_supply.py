@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, TextIO
@@ -22,8 +22,9 @@ from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.members.followed import restoring
 from runbook.members.recovery.early_copy import COMPACTION_REFUSALS
 from runbook.model.bundle import Bundle
+from runbook.model.chosen_source import BACKUPS_CLUSTER, NEWER_DISK, list_choice_checks
 from runbook.model.plan import ChoiceWarning, Plan, Recovery, RestorePlan, Snapshot, SourceProblem
-from runbook.model.recovery_url import is_choice_left_open, suggest_store_url
+from runbook.model.recovery_url import suggest_store_url
 from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import RunInputs
 from runbook.model.transport import READ_ONLY_CLAIM
@@ -41,7 +42,8 @@ from runbook.operate.snapshots.store_selection import (
 )
 from runbook.operate.snapshots.unavailable import (
     SnapshotUnavailable,
-    offering_given_up_copies,
+    SourceUndecided,
+    offering_other_sources,
     refusing_if_unavailable,
     required_store_location,
     translating_recovery_errors,
@@ -55,7 +57,9 @@ from runbook.sources.opening.opener import Download, open_snapshot
 from runbook.sources.opening.stored import DownloadProgress
 from runbook.sources.selection import SelectedSnapshot
 from runbook.stores import bundles
+from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.copying import shared_copy
+from runbook.stores.sealing import Unsealable
 from runbook.supervisors.kubeadm import new_manifests
 from runbook.supervisors.kubeadm.stored_bundle import find_first_that_fits, read_for_new_machines
 from runbook.view.progress import waiting
@@ -91,7 +95,8 @@ def local_snapshot_for_checks(plan: Plan, stream: TextIO) -> Iterator[Plan]:
                 if _should_fetch(plan):
                     plan = _fetch_and_keep_snapshot(plan.as_restore, stack, stream)
         except SnapshotUnavailable as error:
-            problem = SourceProblem(error.problem, error.remedy)
+            offers = tuple(error.offers.items()) if isinstance(error, SourceUndecided) else ()
+            problem = SourceProblem(error.problem, error.remedy, offers)
             plan = replace(plan.as_restore, snapshot=replace(plan.as_restore.snapshot, trouble=problem))
         yield plan
 
@@ -172,7 +177,7 @@ def _build_on_stored_base(
 ) -> RestorePlan:
     """Build on the newest base that has the moment: with its followed log, or else with the hosts' log."""
     requested_name = source.name or parse_reference(recovery.base).name
-    with translating_recovery_errors(), offering_given_up_copies(plan):
+    with translating_recovery_errors(), offering_other_sources(plan):
         store = open_snapshot_store(replace(plan, snapshot=source))
         continues = partial(log_continues, source)
         bases = restoring.find_bases_of_any_tool(
@@ -270,13 +275,14 @@ def _build_from_log(
     with contextlib.ExitStack() as base_stack:
         base = None
         if plan.snapshot.base:
-            base = fetch_snapshot(replace(plan, snapshot=plan.snapshot.base), base_stack, stream).snapshot
+            source = replace(plan.snapshot.base, kept_checks=list_choice_checks(plan.snapshot))
+            base = fetch_snapshot(replace(plan, snapshot=source), base_stack, stream).snapshot
         progress = (
             waiting.showing_activity(stream, "reading the write-ahead log") if stream else contextlib.nullcontext()
         )
         with translating_recovery_errors(), progress:
             built_plan = recovered_snapshot.build_snapshot(plan, recovery, base, stack, log)
-        if base and is_choice_left_open(plan.snapshot.source):  # a check may apply a member's log to the same base
+        if base and NEWER_DISK in list_choice_checks(plan.snapshot):  # it may apply a member's log to the same base
             stack.enter_context(base_stack.pop_all())
             return replace(built_plan, snapshot=replace(built_plan.snapshot, base_copy=base.path))
         return built_plan
@@ -344,8 +350,21 @@ def fetch_snapshot(
                 if stream and is_resumed and plan.required_fresh_hosts.from_mirror_pods is None:
                     waiting.say(stream, f"warning: {new_manifests.WITHOUT_LIST}")
             fetched_source = replace(fetched_source, bundle=bundle)
+        elif BACKUPS_CLUSTER in list_choice_checks(source):
+            fetched_source = replace(fetched_source, bundled_ca=_read_bundled_ca(store, selection, keys.identities))
     _require_same_sha256(snapshot_url, copy.facts.sha256, run_sha256)
     return replace(plan, snapshot=fetched_source)
+
+
+def _read_bundled_ca(store: Store, selection: SelectedSnapshot, identities: Sequence[Any]) -> str:
+    """Return ca.crt from the snapshot's own bundle; "" if it cannot be read. The data's copy of it may be encrypted."""
+    if not (selection.sidecar and selection.sidecar.bundle and identities):
+        return ""
+    try:
+        bundle = bundles.read(store, selection.sidecar.bundle, identities)
+    except StoreTrouble, Unsealable:
+        return ""
+    return bundle.content(f"{bundle.pki}/ca.crt").decode(errors="replace")
 
 
 def _add_new_manifests(plan: RestorePlan, bundle: Bundle) -> Bundle:

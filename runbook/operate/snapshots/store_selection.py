@@ -17,7 +17,7 @@ from runbook.model.snapshot_url import SnapshotReference, parse_reference
 from runbook.operate.snapshots.private_keys import load_keys_if_encrypted
 from runbook.operate.snapshots.unavailable import (
     SnapshotUnavailable,
-    offering_given_up_copies,
+    offering_other_sources,
     refusing_if_unavailable,
     required_store_location,
     translating_store_errors,
@@ -139,7 +139,7 @@ def find_in_store(store: Store, plan: RestorePlan) -> SelectedSnapshot:
     reference = parse_reference(source.source)
     if source.name:
         reference = SnapshotReference(reference.store_url, source.name)
-    with translating_store_errors(required_store_location(source)), offering_given_up_copies(plan):
+    with translating_store_errors(required_store_location(source)), offering_other_sources(plan):
         selection = find(
             store,
             reference,

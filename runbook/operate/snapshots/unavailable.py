@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Sequence
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey
 from runbook.base.errors import NextStep, Refused, RepeatCommand, Unavailable
@@ -11,17 +12,19 @@ from runbook.base.references import references
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.file_kind import DECRYPTED_NAME
 from runbook.hosts.upload import SourceError
-from runbook.model.command_lines import run_command
-from runbook.model.plan import Plan, Snapshot, StoreLocation
+from runbook.model.chosen_source import keeping_checks, list_choice_checks
+from runbook.model.plan import RestorePlan, Snapshot, StoreLocation
 from runbook.model.snapshot_url import store_command
 from runbook.sources.copies.given_up import AllGivenUp
 from runbook.sources.copies.newer_unread import NewerBackupUnread
 from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flawed
-from runbook.sources.selection import NoneFits
+from runbook.sources.selection import MaybeNewerUnreadable, NoneFits
 from runbook.sources.signatures import Unsigned
 from runbook.stores.base import StoreTrouble
 from runbook.stores.sealing import Unsealable
+
+type _Undecided = NewerBackupUnread | MaybeNewerUnreadable | Unsigned | AllGivenUp
 
 
 class SnapshotUnavailable(Exception):
@@ -36,52 +39,35 @@ class SnapshotUnavailable(Exception):
 
 
 class SourceUndecided(SnapshotUnavailable):
-    """The newest backup may be a file that runbook cannot read. The user must choose between it and an older one."""
+    """runbook does not choose by itself. ``offers`` are the sources that the user may name instead, each with a note.
 
-    def __init__(self, trouble: NewerBackupUnread) -> None:
-        remedy = f"{trouble.do} (use --snapshot, or spec.snapshot.from)" if trouble.older else trouble.do
-        super().__init__(trouble.what, remedy, reference="newer-backup-unread")
-        self._trouble = trouble
+    ``repair`` says what makes the refused source work, if anything does.
+    """
 
-    def list_choices(self) -> list[NextStep]:
-        """Return the ways to type this command again: with the newer backup, and with the older one."""
-        newer = RepeatCommand.unchanged("after fixing the problem")
-        if self._trouble.is_unopened:
-            newer = RepeatCommand.changing(
-                {"--snapshot": DECRYPTED_NAME}, "after you have decrypted or unpacked the newer file"
-            )
-        if not self._trouble.older:
-            return [newer]
-        return [
-            newer,
-            RepeatCommand.changing({"--snapshot": self._trouble.older}, "or this, which loses the newer data"),
-        ]
+    def __init__(self, problem: str, offers: Mapping[str, str], repair: str = "", *, reference: str = "") -> None:
+        choices = [f"--snapshot {shlex.quote(source)} {note}" for source, note in offers.items()]
+        remedy = "; ".join(filter(None, (repair.removesuffix("."), *choices)))
+        super().__init__(problem, remedy[:1].lower() + remedy[1:], reference=reference)
+        self.offers = offers
+        self.repair = repair
+
+    @property
+    def is_worth_a_retry(self) -> bool:
+        """Whether the same command may work after the ``repair``. A decrypted file has another name."""
+        return bool(self.repair) and not any(source.startswith(DECRYPTED_NAME) for source in self.offers)
 
 
-class OnlyGivenUpCopies(SnapshotUnavailable):
-    """Every backup has writes that a restore has given up. The user may still name one."""
-
-    def __init__(self, trouble: AllGivenUp, plan: Plan) -> None:
-        self._offers = trouble.offers
-        best, *_ = (run_command(plan).replacing({"--snapshot": source}) for source in self._offers)
-        remedy = f"to restore that backup anyway, type: {best.command}"
-        super().__init__(trouble.what, remedy, reference="backups-given-up")
-
-    def list_choices(self) -> list[NextStep]:
-        """Return this command with each backup that is offered."""
-        return [RepeatCommand.changing({"--snapshot": source}, note) for source, note in self._offers.items()]
-
-
-class SourceUnsigned(SnapshotUnavailable):
-    """The file that the source means lacks the signature that the plan requires."""
-
-    def __init__(self, trouble: Unsigned) -> None:
-        super().__init__(trouble.what, trouble.do, reference="snapshot-not-signed")
-        self._offers = trouble.offers
-
-    def list_choices(self) -> list[NextStep]:
-        """Return this command with the signed data, if there is any, and with the unsigned file."""
-        return [RepeatCommand.changing({"--snapshot": source}, note) for source, note in self._offers.items()]
+def _refuse_to_choose(trouble: _Undecided, checks: Sequence[str] = ()) -> SourceUndecided:
+    offers = {keeping_checks(source, checks): note for source, note in trouble.offers.items()}
+    match trouble:
+        case NewerBackupUnread():
+            return SourceUndecided(trouble.what, offers, trouble.repair, reference="newer-backup-unread")
+        case MaybeNewerUnreadable():
+            return SourceUndecided(trouble.what, offers, trouble.repair)
+        case Unsigned():
+            return SourceUndecided(trouble.what, offers, reference="snapshot-not-signed")
+        case AllGivenUp():
+            return SourceUndecided(trouble.what, offers, reference="backups-given-up")
 
 
 @contextlib.contextmanager
@@ -91,8 +77,9 @@ def refusing_if_unavailable() -> Iterator[None]:
         yield
     except SnapshotUnavailable as error:
         next_steps = [*error.next_steps, RepeatCommand.unchanged("after fixing the problem")]
-        if isinstance(error, SourceUndecided | OnlyGivenUpCopies | SourceUnsigned):
-            next_steps = error.list_choices()
+        if isinstance(error, SourceUndecided):
+            choices = [RepeatCommand.changing({"--snapshot": source}, note) for source, note in error.offers.items()]
+            next_steps = [*next_steps, *choices] if error.is_worth_a_retry else [*choices]
         raise Refused(
             f"spec.snapshot.from: {error}",
             reference=error.reference,
@@ -112,10 +99,8 @@ def translating_store_errors(location: StoreLocation, name: str = "", key_note: 
     list_advice = (NextStep(store_command("list", location), "lists the other snapshots"),)
     try:
         yield
-    except NewerBackupUnread as error:
-        raise SourceUndecided(error) from error
-    except Unsigned as error:
-        raise SourceUnsigned(error) from error
+    except (NewerBackupUnread, Unsigned) as error:
+        raise _refuse_to_choose(error) from error
     except StoreTrouble as error:
         raise SnapshotUnavailable(error.what, error.do, list_advice if isinstance(error, NoneFits) else ()) from error
     except Flawed as error:
@@ -152,10 +137,8 @@ def translating_recovery_errors() -> Iterator[None]:
         raise SnapshotUnavailable(
             error.message, references()[error.reference].remedy, reference=error.reference
         ) from error
-    except NewerBackupUnread as error:
-        raise SourceUndecided(error) from error
-    except Unsigned as error:
-        raise SourceUnsigned(error) from error
+    except (NewerBackupUnread, Unsigned) as error:
+        raise _refuse_to_choose(error) from error
     except StoreTrouble as error:
         raise SnapshotUnavailable(error.what, error.do) from error
     except (OSError, SourceError) as error:
@@ -163,12 +146,15 @@ def translating_recovery_errors() -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def offering_given_up_copies(plan: Plan) -> Iterator[None]:
-    """Turn the error that all copies were given up into SnapshotUnavailable, with the commands that restore them."""
+def offering_other_sources(plan: RestorePlan) -> Iterator[None]:
+    """Turn each refusal of the plan's selector into SourceUndecided.
+
+    The sources that it offers keep the selector's checks, so that naming one lifts only this refusal.
+    """
     try:
         yield
-    except AllGivenUp as error:
-        raise OnlyGivenUpCopies(error, plan) from error
+    except (NewerBackupUnread, MaybeNewerUnreadable, Unsigned, AllGivenUp) as error:
+        raise _refuse_to_choose(error, list_choice_checks(plan.snapshot)) from error
 
 
 def required_store_location(source: Snapshot) -> StoreLocation:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime
 
+from runbook.etcd_files.format.file_kind import DECRYPTED_NAME
 from runbook.sources.copies.in_store import StoreChoice
 from runbook.sources.copies.reading import ReadBackup
 from runbook.stores.base import StoreTrouble
@@ -13,10 +14,13 @@ class NewerBackupUnread(StoreTrouble):
     """A file that runbook cannot read may be the newest backup. ``older`` is the best readable source, or ""."""
 
     def __init__(self, file: ReadBackup, older: str = "") -> None:
-        self.older = older
-        self.is_unopened = bool(file.unopened)
-        advice = [file.unopened.do if file.unopened else "Make it readable, and try again."]
+        self.repair = file.unopened.do if file.unopened else "make it readable, and try again."
+        self.offers = {}
+        if file.unopened:
+            self.offers[DECRYPTED_NAME] = "takes the newer file, after you have decrypted or unpacked it"
+        advice = [self.repair]
         if older:
+            self.offers[older] = "takes the older backup, and loses the newer data"
             advice.append(f"If you accept the loss of the newer data, name the older backup instead: {older}")
         do = " ".join(filter(None, advice))
         why = file.copy.unusable if file.unopened else f"it could not be read: {file.copy.unusable}"

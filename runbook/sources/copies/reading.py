@@ -221,6 +221,8 @@ class BackupReader:
     wanted: WantedCluster = field(default_factory=WantedCluster)
     position_reader: PositionReader = lambda _: None
     forks: Forks = NO_FORKS
+    wants_only_later: bool = False
+    """Whether a file stays unread whenever its position shows that the best copy continues it."""
     read: list[ReadBackup] = field(default_factory=list)
     deltas: list[Backup] = field(default_factory=list)
     """Another tool's files with the writes after a snapshot. runbook cannot apply them."""
@@ -450,6 +452,8 @@ class BackupReader:
 
     def _is_worth_reading(self, lead: BackupLead, series: _Series, best: Copy | None) -> bool:
         best = best or series.best
+        if self.wants_only_later and best and self._is_spared(lead, series, [best]):
+            return False
         if not series.read and has_encrypted_suffix(lead.backup.entry.name) and not lead.withheld:
             return True  # its first bytes are enough
         if lead.likely and (not best or (lead.is_needed and best.kind is not CopyKind.MEMBER)):

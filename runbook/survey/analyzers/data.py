@@ -262,7 +262,7 @@ def named_backup(facts: Facts) -> Iterator[Problem | NotChecked]:
     if not cluster or cluster.snapshot.store or not cluster.serves_its_data:
         return
     unread = cluster.unread_source or cluster.snapshot.unreadable
-    if not unread:
+    if not unread or unread.was_found:
         return
     if unread.is_damaged or not cluster.snapshot.url:
         remedy = "if you have named the right file, find out why it cannot be used, and take a new snapshot"

@@ -26,9 +26,10 @@ from runbook.sources.copies import in_store
 from runbook.sources.copies.copy import Copy, CopyState
 from runbook.sources.copies.given_up import AllGivenUp, warn_of_unused_records
 from runbook.sources.copies.in_store import StoreFiles
-from runbook.sources.copies.reading import BackupLead, BackupReader
+from runbook.sources.copies.ranking import Ranking
+from runbook.sources.copies.reading import BackupLead, BackupReader, ReadBackup
 from runbook.sources.copies.search import Hit, Listing
-from runbook.sources.foreign import names
+from runbook.sources.foreign import encrypted, names
 from runbook.sources.foreign.belonging import UNPROVEN, WantedCluster
 from runbook.sources.opening.opener import OpenedSnapshot
 from runbook.sources.opening.stored import Backup
@@ -105,6 +106,7 @@ class Backups:
         self.searched: list[SearchedPlace] = []
         self._runbook_offers: dict[str, list[CopyOffer]] = {}
         self._host_by_backup: dict[Backup, SearchedHost] = {}
+        self._eligible_on_hosts: set[Backup] = set()
         self._kept_by_runs: set[Backup] = set()
         self._named_store: Store | None = None
         self._has_read_hosts = False
@@ -284,6 +286,14 @@ class Backups:
             kept |= {(hit.path, hit.size) for hit in host.data.hits_of_kind("kept") if not hit.exposed}
         self.reading.add(list({lead.backup: lead for lead in leads}.values()), self.with_runbook_copies(known))
 
+    def find_newer_encrypted(self, ranking: Ranking) -> ReadBackup | None:
+        """Return another tool's encrypted snapshot on a host, if its name or date is newer than the chosen copy."""
+        for file in self.reading.find_newer_unread(ranking):
+            is_snapshot = file.unopened and encrypted.has_name_and_size_of_snapshot(file.backup.entry)
+            if is_snapshot and file.backup in self._eligible_on_hosts:
+                return file
+        return None
+
     def _make_lead(self, host: SearchedHost, hit: Hit) -> BackupLead:
         directory = posixpath.dirname(hit.path)
         while check_store_url(f"host://{host.name}{directory}") and directory.count("/") > 1:
@@ -294,9 +304,12 @@ class Backups:
         if hit.kind == "kept":
             self._kept_by_runs.add(backup)
         withheld = ANOTHER_SNAPSHOT_NAMED if self.is_named and hit.kind != "kept" else ""
+        withheld = host.why_withheld(hit) or withheld
+        if not withheld:
+            self._eligible_on_hosts.add(backup)
         return BackupLead(
             backup,
-            host.why_withheld(hit) or withheld,
+            withheld,
             names.is_likely(hit.entry) and not hit.exposed,
             is_needed=hit.path == self.records.snapshot,
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from pathlib import Path
 from urllib.parse import quote
 
 from runbook.base.errors import Refused, RunbookError
@@ -33,6 +34,9 @@ MAX_VERIFIED = 9
 TOO_MANY_DIRECTORIES = f"only the {MAX_VERIFIED} directories with the highest revisions are verified"
 DISPUTED = "the members have different histories, so you must choose"
 _ON_PURPOSE = "somebody has restored the members' data on purpose"
+_OTHER_LOG = "its log belongs to a different history than the members' logs"
+RIVAL_HISTORY = (DISPUTED, _ON_PURPOSE, _OTHER_LOG)
+"""The reasons to withhold a trusted copy only because the members have another history."""
 _RECENT_RUNS = 10
 """How many of this machine's newest runs are asked for their workspace."""
 HOST_NOT_IN_PLAN = "etcd is not configured on its host, so you must first fetch it from there"
@@ -228,7 +232,7 @@ def _why_withheld(set_aside: SetAsideDirectory, survivor: Disk | None) -> str:
     related = relate_logs(set_aside.disk.candidate(), survivor.candidate())
     if survivor.log.restored and related is not LogRelation.SAME:
         return _ON_PURPOSE
-    return "its log belongs to a different history than the members' logs" if related is LogRelation.DIFFERENT else ""
+    return _OTHER_LOG if related is LogRelation.DIFFERENT else ""
 
 
 def _make_other_source(set_aside: SetAsideDirectory, copy: Copy) -> OtherSource:
@@ -279,5 +283,7 @@ class CopyOffer:
     """Whether it is the snapshot of a run that is not finished."""
     is_continued: bool = False
     """Whether it is a directory that stays unread, because its position shows that another copy continues it."""
+    plain_file: Path | None = None
+    """This machine's copy of the ``snapshot``, if the caller has fetched it."""
     is_unfetched: bool = False
     """Whether its store did not deliver it, so that only its metadata file is known."""

@@ -68,7 +68,8 @@ def _read_offers(
     backups.read_store(known, is_restore_due=not cluster.is_viable)
     named = list(offer_named())
     backups.read_hosts([*known, *(offer.copy for offer in named)])
-    backups.reading.look_for_restores(backups.with_runbook_copies(known), samples=cluster.serves_its_data)
+    if not backups.reading.wants_only_later:
+        backups.reading.look_for_restores(backups.with_runbook_copies(known), samples=cluster.serves_its_data)
     others = [*aside.values(), *named, *backups.offers()]
     if any(offer.copy.unusable in ("", OTHER_CA) for offer in others):
         members = list(disk_copies.offer_member_data(cluster, locations.disks, locations.prefix))

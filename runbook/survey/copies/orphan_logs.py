@@ -105,9 +105,7 @@ def _continue_with_log(base: CopyOffer, logs: Sequence[Disk], disks: Sequence[Di
     if not snapshot:
         return None
     with contextlib.ExitStack() as stack:
-        file = stack.enter_context(scratch.create_file(0)) if base.disk else open_plain_file(snapshot, disks, stack)
-        if file and base.disk:
-            base.disk.copy_database(file)
+        file = _open_base(base, snapshot, disks, stack)
         for disk in logs:
             copy = _replay_log(base.copy, file, disk, prefix) if file else _estimate_replay(base.copy, disk)
             if copy:
@@ -119,6 +117,18 @@ def _continue_with_log(base: CopyOffer, logs: Sequence[Disk], disks: Sequence[Di
                 copy = replace(copy, source=url, kind=CopyKind.BACKUP, by_clock=False, presence=Presence.MEMBER)
                 return CopyOffer(copy, snapshot, OtherSource(url, copy.revision, what, loses))
     return None
+
+
+def _open_base(
+    base: CopyOffer, snapshot: SnapshotCandidate, disks: Sequence[Disk], stack: contextlib.ExitStack
+) -> IO[bytes] | None:
+    if base.plain_file:
+        return stack.enter_context(base.plain_file.open("rb"))
+    if not base.disk:
+        return open_plain_file(snapshot, disks, stack)
+    file = stack.enter_context(scratch.create_file(0))
+    base.disk.copy_database(file)
+    return file
 
 
 def _replay_log(copy: Copy, file: IO[bytes], disk: Disk, prefix: str) -> Copy | None:

@@ -67,7 +67,7 @@ class RunbookStore:
         good = selection.find_usable(self.store, listed, None, now, name)
         newest = good[0]
         selection.require_no_gap(self.store, listed, newest, None)
-        disks = [copy for copy in known if copy.kind is CopyKind.MEMBER and not copy.unusable]
+        disks = [copy for copy in known if copy.kind is not CopyKind.BACKUP and not (copy.unusable or copy.abandoned)]
         if newest.stored.size <= SMALL_SNAPSHOT_BYTES:
             known = ()
         series = SnapshotSeries(good, partial(self._offer_snapshot, cluster=name, known=known))

@@ -28,11 +28,18 @@ class StoreState:
 
 @dataclass(frozen=True)
 class UnreadSource:
-    """A source that the user has named, and that could not be read. ``why`` also says what to do about it."""
+    """A source that could not be read. ``why`` also says what to do about it."""
 
     url: str
     why: str
     is_damaged: bool = False
+    was_found: bool = False
+    """Whether triage has found it on a host. Otherwise the user has named it."""
+
+    @property
+    def title(self) -> str:
+        """What it is called in a sentence."""
+        return "an encrypted backup on a host" if self.was_found else "the source that you named"
 
 
 def is_part_of(source: str, place: str) -> bool:

@@ -56,8 +56,8 @@ class Investigate(WayRule):
         )
 
     def for_unread_source(self, cluster: ClusterFacts, unread: UnreadSource) -> Way:
-        """Return the way that comes before the restore of any other copy than the one that the user has named."""
-        remark = "the source that you named cannot be used as it is, and may be newer than the other copies"
+        """Return the way that comes before the restore of any other copy than the one that cannot be read."""
+        remark = f"{unread.title} cannot be used as it is, and may be newer than the other copies"
         way = self._offer_with_outage(cluster, Rank.NEEDED_FIRST, f"{remark}: {unread.why}")
         return replace(way, remark=remark)
 

@@ -177,6 +177,12 @@ def backup_of_another_cluster(bench: FaultSetup) -> Fault:
     return Fault(plan, replies=[Result(0, bundles.OTHERS["pki/ca.crt"].decode())])
 
 
+def backup_of_a_clone(bench: FaultSetup) -> Fault:
+    plan = running.plan_restoring(cluster_data.real_cluster_keys(), bench.directory)
+    plan = plan.with_snapshot(replace(plan.snapshot, by_date="etcd.db"))
+    return Fault(plan, [running.serve(cluster_data.real_cluster_keys(cluster_data.OTHER_UID)), running.lose_leader])
+
+
 def another_cluster_in_use(bench: FaultSetup) -> Fault:
     plan = running.plan_restoring(cluster_data.real_cluster_keys(), bench.directory)
     other_cluster = cluster_data.real_cluster_keys(cluster_data.OTHER_UID)
@@ -341,6 +347,7 @@ M3_IS_DOWN = (
 ALARM = {"0/Status/errors": ["memberID:1 alarm:NOSPACE "]}
 
 IGNORABLE = {
+    "backups-cluster": Row("different CAs", backup_of_another_cluster),
     "revertible": Row("admission webhook denied", lambda _: reverting()),
     "units": Row("does not print its version", lambda _: edited_unit(lambda etcd: replace(etcd, version=""))),
     "etcd-unit": Row("ETCD_PRE_VOTE", lambda _: changed_unit(repair_unit.REFUSED)),
@@ -397,7 +404,7 @@ GUARDED = {
         "no keys", lambda bench: Fault(plan_with_history(bench.directory, [(2, POD, b"v"), (3, POD, None)]))
     ),
     "new-addresses": Row("may be a copy", lambda _: move("10.0.2.10")),
-    "backups-cluster": Row("the newest good backup", backup_of_another_cluster),
+    "backups-cluster": Row("the newest good backup", backup_of_a_clone),
     "newer-disk": Row("has newer data", disk_after_the_backup),
     "edits-written": Row("persistentvolumes/pv-1", unwritten_edit),
     "still-reachable": Row("no route", lambda _: Fault(replies=[Result(None, err="no route to host")])),

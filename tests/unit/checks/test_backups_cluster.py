@@ -1,7 +1,6 @@
-"""Whose backup a date has chosen."""
+"""Whose backup runbook has chosen."""
 
 import json
-import re
 from dataclasses import replace
 
 import pytest
@@ -13,12 +12,12 @@ from runbook.etcd_files.format import content
 from runbook.etcd_files.format.content import SnapshotMember
 from runbook.model.finding import Severity
 from runbook.model.plan import Paths, RunsAs
-from runbook.model.step import RunInputs, Target
+from runbook.model.step import Result, RunInputs, Target
 from tests.support.broken_clusters import no_etcd
 from tests.support.cluster_data import OTHER_UID, empty_cluster_keys, real_cluster_keys
 from tests.support.cron_backups import authority
-from tests.support.healthy_cluster import PLAN, change_answer, fixed_answer
-from tests.support.running_clusters import judge_alone, plan_restoring, serve
+from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, fixed_answer
+from tests.support.running_clusters import choose_latest, judge_alone, lose_leader, plan_restoring, serve
 
 OURS, THEIRS = authority(), authority()
 
@@ -29,13 +28,18 @@ def build_plan_by_date(directory, published_ca):
     return plan.with_snapshot(replace(plan.snapshot, by_date="etcd.db"))
 
 
-def judge(plan, *changes):
+def build_chosen_plan(directory, published_ca):
+    plan = choose_latest(build_plan_by_date(directory, published_ca))
+    return plan.with_snapshot(replace(plan.snapshot, by_date=""))
+
+
+def find(plan, *changes, ignored=()):
     has_our_ca = change_answer("sed", fixed_answer(OURS), on="")
-    return [finding.severity for finding in judge_alone(BackupsCluster(), plan, has_our_ca, *changes)]
+    return judge_alone(BackupsCluster(), plan, has_our_ca, *changes, inputs=RUN_INPUTS.ignoring(ignored))
 
 
-def lose_leader(target, command, result):
-    return replace(result, out=re.sub(r'"leader": \d+', '"leader": 0', result.out))
+def judge(plan, *changes, ignored=()):
+    return [finding.severity for finding in find(plan, *changes, ignored=ignored)]
 
 
 @pytest.mark.parametrize(
@@ -64,17 +68,58 @@ def test_without_a_ca_the_members_decide(member, severity, tmp_path, monkeypatch
 @pytest.mark.parametrize(
     ("published_ca", "running", "severity"),
     [
-        pytest.param(THEIRS, real_cluster_keys(), Severity.OK, id="a new CA"),
+        pytest.param(THEIRS, real_cluster_keys(), Severity.BLOCKS, id="the same UID with another CA"),
         pytest.param(OURS, real_cluster_keys(OTHER_UID), Severity.BLOCKS, id="a clone"),
         pytest.param(OURS, empty_cluster_keys(), Severity.OK, id="started empty"),
     ],
 )
-def test_the_uid_of_an_etcd_without_quorum_decides(published_ca, running, severity, tmp_path):
+def test_the_uid_of_an_etcd_without_quorum_must_fit_too(published_ca, running, severity, tmp_path):
     assert judge(build_plan_by_date(tmp_path, published_ca), serve(running), lose_leader) == [severity]
 
 
-def test_an_installed_cluster_that_serves_is_left_to_the_check_of_its_use(tmp_path):
-    assert judge(build_plan_by_date(tmp_path, THEIRS), serve(real_cluster_keys(OTHER_UID))) == []
+def test_the_uid_of_a_cluster_that_serves_is_left_to_the_check_of_its_use(tmp_path):
+    assert judge(build_plan_by_date(tmp_path, OURS), serve(real_cluster_keys(OTHER_UID))) == [Severity.OK]
+
+
+@pytest.mark.parametrize(
+    "state", [pytest.param(no_etcd(), id="dead"), pytest.param(serve(real_cluster_keys()), id="a serving clone")]
+)
+def test_a_chosen_backup_with_another_ca_is_refused(state, tmp_path):
+    (finding,) = find(build_chosen_plan(tmp_path, THEIRS), state)
+    assert finding.is_ignorable
+
+
+def test_a_chosen_backup_with_the_hosts_ca_passes(tmp_path):
+    assert judge(build_chosen_plan(tmp_path, OURS), no_etcd()) == [Severity.OK]
+
+
+@pytest.mark.parametrize("check", ["backups-cluster", "cluster-in-use"])
+def test_either_check_can_say_that_another_ca_is_meant(check, tmp_path):
+    (finding,) = find(build_chosen_plan(tmp_path, THEIRS), no_etcd(), ignored=[check])
+    assert finding.ignored
+
+
+def test_ignoring_the_check_does_not_pass_another_uid(tmp_path):
+    clone = (serve(real_cluster_keys(OTHER_UID)), lose_leader)
+    assert judge(build_plan_by_date(tmp_path, THEIRS), *clone, ignored=["backups-cluster"]) == [Severity.BLOCKS]
+
+
+def test_a_ca_that_cannot_be_read_only_warns(tmp_path):
+    unreadable = change_answer("sed", lambda *_: Result(2, err="Input/output error"), on="")
+    assert judge(build_chosen_plan(tmp_path, THEIRS), no_etcd(), unreadable) == [Severity.WARNS]
+
+
+@pytest.mark.parametrize(
+    ("bundled_ca", "severity"),
+    [pytest.param(OURS, Severity.OK, id="our CA"), pytest.param(THEIRS, Severity.BLOCKS, id="another CA")],
+)
+def test_the_bundle_shows_the_ca_if_the_data_does_not(bundled_ca, severity, tmp_path):
+    plan = build_chosen_plan(tmp_path, "")
+    assert judge(plan.with_snapshot(replace(plan.snapshot, bundled_ca=bundled_ca)), no_etcd()) == [severity]
+
+
+def test_a_named_file_may_have_another_ca(tmp_path):
+    assert not BackupsCluster().applies(plan_restoring(real_cluster_keys(), tmp_path))
 
 
 @pytest.mark.parametrize(

@@ -2,12 +2,11 @@
 
 import errno
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 
 from runbook.base.errors import NextStep
-from runbook.checks.preflight.newer_disk import NewerDisk
+from runbook.checks.preflight.newer_disk import CopySearch, NewerDisk
 from runbook.guidance.past_checks import add_ways_past_checks
 from runbook.model.earlier_look import EarlierLook
 from runbook.model.finding import OTHER_SOURCES, Severity
@@ -16,10 +15,11 @@ from runbook.model.recovery_url import is_choice_left_open
 from runbook.model.stakes import ServiceLevel
 from tests.support.broken_clusters import no_etcd
 from tests.support.cluster_data import empty_cluster_keys, real_cluster_keys
-from tests.support.healthy_cluster import RUN_INPUTS
+from tests.support.healthy_cluster import LIVING, RUN_INPUTS
 from tests.support.running_clusters import choose_latest, find_on_disks, judge_alone, plan_restoring, serve
 
 CHECK = NewerDisk()
+NAMED_BACKUP = "s3://backups/prod/a.db.zst?check=backups-cluster"
 APPROVED = replace(RUN_INPUTS, content_sha256="a" * 64)
 
 
@@ -59,26 +59,63 @@ def test_a_checksum_names_the_backup(plan):
     assert not CHECK.applies(plan.with_snapshot(replace(plan.snapshot, sha256="a" * 64)))
 
 
-def test_a_serving_cluster_is_not_refused(plan):
+def test_a_named_file_is_not_compared(tmp_path):
+    assert not CHECK.applies(plan_restoring(real_cluster_keys(), tmp_path))
+
+
+def test_a_file_that_a_refusal_has_offered_is_still_compared(plan, tmp_path):
+    named = plan_restoring(real_cluster_keys(), tmp_path)
+    offered = named.with_snapshot(replace(named.snapshot, kept_checks=("newer-disk",)))
+    assert list(judge(offered, no_etcd()).data[OTHER_SOURCES]) == ["member://freshest", named.snapshot.source]
+
+
+def test_nothing_is_searched_if_the_cluster_serves_and_continues_the_backup(plan, monkeypatch):
+    find_on_disks(monkeypatch, lambda *_: pytest.fail("the hosts were searched"))
     assert judge(plan, serve(real_cluster_keys())).severity is Severity.OK
 
 
+def test_the_hosts_are_searched_if_the_cluster_serves_older_data_than_the_backup(plan):
+    def serve_older_data(target, command, result):
+        return replace(result, out=result.out.replace(str(LIVING), "1"))
+
+    assert judge(plan, serve(real_cluster_keys()), serve_older_data).severity is Severity.BLOCKS
+
+
+def test_the_hosts_are_searched_if_all_of_them_serve_an_empty_cluster(plan):
+    assert judge(plan, serve(empty_cluster_keys())).severity is Severity.BLOCKS
+
+
+def test_an_absent_node_is_not_searched(plan, monkeypatch):
+    searched = []
+
+    def note_hosts(backup, members, *_):
+        searched.extend(target.name for target in members)
+        return CopySearch()
+
+    find_on_disks(monkeypatch, note_hosts)
+    judge(plan, no_etcd(), inputs=replace(RUN_INPUTS, absent=("m3",)))
+    assert searched == ["m1", "m2"]
+
+
 def test_a_dead_cluster_without_a_newer_disk_is_not_refused(plan, monkeypatch):
-    find_on_disks(monkeypatch, lambda *_: None)
+    find_on_disks(monkeypatch, lambda *_: CopySearch())
     assert judge(plan, no_etcd()).severity is Severity.OK
 
 
 def test_a_dead_cluster_with_a_newer_disk_is_offered_the_disk_and_the_named_backup(plan):
     finding = judge(plan, no_etcd())
     assert finding.severity is Severity.BLOCKS
-    assert list(finding.data[OTHER_SOURCES]) == ["member://freshest", "s3://backups/prod/a.db.zst"]
+    assert list(finding.data[OTHER_SOURCES]) == ["member://freshest", NAMED_BACKUP]
 
 
 def test_the_offered_backup_includes_the_shipped_log_that_was_applied(plan):
     report = RecoveryReport(revision=1234, base="a.db.zst")
     report.add_note("followed", "")
     plan = plan.with_snapshot(replace(plan.snapshot, recovery_report=report))
-    assert "s3://backups/prod?latest&name=a.db.zst&until=1234" in judge(plan, no_etcd()).data[OTHER_SOURCES]
+    assert (
+        "s3://backups/prod?latest&name=a.db.zst&until=1234&check=backups-cluster"
+        in judge(plan, no_etcd()).data[OTHER_SOURCES]
+    )
 
 
 def test_the_quorum_of_a_host_that_has_started_empty_does_not_count(plan):
@@ -106,13 +143,12 @@ def test_a_full_disk_on_this_machine_blocks_and_offers_the_named_backup(plan, mo
         raise OSError(errno.ENOSPC, "No space left on device")
 
     find_on_disks(monkeypatch, run_out_of_space)
-    assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == [plan.snapshot.source, "s3://backups/prod/a.db.zst"]
+    assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == [plan.snapshot.source, NAMED_BACKUP]
 
 
 def test_a_disk_whose_host_stops_answering_is_not_taken_for_an_older_one(plan, monkeypatch):
-    silent = SimpleNamespace(name="m2", is_host_silent=True, read_error="no answer")
-    find_on_disks(monkeypatch, lambda *_: None, [silent])
-    assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == [plan.snapshot.source, "s3://backups/prod/a.db.zst"]
+    find_on_disks(monkeypatch, lambda *_: CopySearch(failure="m2: no answer"))
+    assert list(judge(plan, no_etcd()).data[OTHER_SOURCES]) == [plan.snapshot.source, NAMED_BACKUP]
 
 
 def test_resume_is_offered_no_other_source(plan):
@@ -124,5 +160,5 @@ def test_the_printed_commands_replace_the_refused_one(plan):
     steps = add_ways_past_checks([NextStep(typed)], [judge(plan, no_etcd())], NextStep(typed))
     assert [step.command for step in steps] == [
         "runbook run plan.yaml --snapshot member://freshest",
-        "runbook run plan.yaml --snapshot s3://backups/prod/a.db.zst",
+        "runbook run plan.yaml --snapshot 's3://backups/prod/a.db.zst?check=backups-cluster'",
     ]

@@ -13,6 +13,7 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.etcd_files.format import content, file_kind
+from runbook.model.chosen_source import split_off_checks
 from runbook.model.snapshot_url import parse_reference
 from runbook.operate.snapshots import snapshot_supply, store_selection
 from runbook.sources import selection
@@ -156,7 +157,7 @@ def test_a_bucket_with_a_newer_encrypted_backup_is_refused(scheme, home, monkeyp
         reference = parse_reference(f"{scheme}://bucket/p?latest=verified")
         with pytest.raises(NewerBackupUnread) as refusal:
             selection.find(bucket.open(scheme), reference, datetime.now(UTC))
-    assert refusal.value.older == f"{scheme}://bucket/p/{OLD_NAME}"
+    assert f"{scheme}://bucket/p/{OLD_NAME}" in refusal.value.offers
 
 
 @pytest.mark.parametrize("option", ["latest", "latest=verified"])
@@ -175,7 +176,8 @@ def test_an_older_shipped_log_is_offered_up_to_its_end(home):
     write(history.shelf.path, {"etcd.db.gpg": GPG})
     with pytest.raises(Refused) as refusal:
         history.restore(history.plan())
-    assert shlex.split(refusal.value.next[-1].command)[-1] == f"{history.shelf.url}?latest&until={REVISION + 2}"
+    offered, _ = split_off_checks(shlex.split(refusal.value.next[-1].command)[-1])
+    assert offered == f"{history.shelf.url}?latest&until={REVISION + 2}"
 
 
 def test_a_shipped_log_that_is_newer_than_the_encrypted_backup_is_restored(home):

@@ -39,6 +39,8 @@ from tests.support.shipped_logs import History
 from tests.support.store import REVISION, SAMPLE
 from tests.unit.triage import sketches
 
+STILL_CHECKED = "?check=newer-disk&check=backups-cluster"
+
 
 @pytest.fixture
 def history(tmp_path):
@@ -129,7 +131,7 @@ def test_the_way_out_keeps_the_moment_that_was_asked_for(history):
     with pytest.raises(Refused) as refusal:
         restore(history.plan(f"{history.shelf.url}?latest&until=52", **history.signed))
     (step,) = refusal.value.next
-    assert shlex.split(step.command)[-1] == f"{history.shelf.url}?latest&until=52&unsigned=accept"
+    assert shlex.split(step.command)[-1] == f"{history.shelf.url}?latest&until=52&unsigned=accept&check=backups-cluster"
 
 
 def test_a_name_alone_does_not_lift_the_requirement(history):
@@ -271,7 +273,10 @@ def test_an_unconfirmed_record_does_not_choose_and_either_source_can_be_restored
     with pytest.raises(Refused, match=record.name) as refusal:
         restore_knowing(plan)
     offered = [shlex.split(step.command)[-1] for step in refusal.value.next]
-    assert [source.rpartition("/")[2] for source in offered] == [older.name, newest.name]
+    assert [source.rpartition("/")[2] for source in offered] == [
+        older.name + STILL_CHECKED,
+        newest.name + STILL_CHECKED,
+    ]
     assert restore(plan, offered[0]) == older.name
 
 

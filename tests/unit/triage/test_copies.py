@@ -497,6 +497,26 @@ def test_no_other_backup_is_recommended_while_the_named_source_cannot_be_read(tm
     assert read_verdict(replay(saved.read(tmp_path / "facts.json"), Path())) == read_verdict(report)
 
 
+def test_no_older_backup_is_recommended_beside_a_newer_encrypted_one_that_nobody_has_named(tmp_path):
+    newer = f"m1/{USUAL}/etcd-{format_time(2)}.db.enc"
+    write(tmp_path, {"m1/opt/snapshot-before-upgrade.db": build_snapshot(900), newer: b"Salted__" + os.urandom(50_000)})
+    report = triage(tmp_path)
+    first, held_back, *_ = report.ways
+    assert first.id == "investigate"
+    assert held_back.source == "host://m1/opt/snapshot-before-upgrade.db"
+    assert f"host://{newer}" in read_verdict(report)
+    assert "openssl enc -d" in report.situation.cluster.snapshot.damage
+    (tmp_path / "facts.json").write_text(saved.serialize(report.situation.facts))
+    assert read_verdict(replay(saved.read(tmp_path / "facts.json"), Path())) == read_verdict(report)
+
+
+def test_an_older_encrypted_backup_holds_no_backup_back(tmp_path):
+    older = f"m1/{USUAL}/etcd-{format_time(900)}.db.enc"
+    write(tmp_path, {"m1/opt/snapshot.db": build_snapshot(2), older: b"Salted__" + os.urandom(50_000)})
+    os.utime(tmp_path / older, (NOW - 900 * HOUR,) * 2)
+    assert triage(tmp_path).ways[0].source == "host://m1/opt/snapshot.db"
+
+
 def test_a_named_directory_whose_log_may_not_be_read_is_unread(tmp_path, monkeypatch):
     write(
         tmp_path,

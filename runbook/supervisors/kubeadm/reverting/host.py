@@ -87,6 +87,11 @@ def preview_questions(target: Target) -> list[Command]:
     ]
 
 
+def copies_question(target: Target, workspaces: Sequence[str] = ()) -> Command:
+    """Return the search for files that may be former manifests."""
+    return read_only_script(FIND_COPIES, target.node.paths.manifests, *workspaces, timeout=60)
+
+
 def _readiness_question(target: Target) -> Command:
     return clients.kubectl(target, "get", "--raw", "/readyz", timeout=5)
 
@@ -164,12 +169,12 @@ class ManifestHost:
 
     def find_copies(self, workspaces: Sequence[str]) -> list[ManifestCopy]:
         """Return kubeadm's backups, copies in the usual places, and what runs have saved."""
-        answer = self._ask(read_only_script(FIND_COPIES, self.target.node.paths.manifests, *workspaces, timeout=60))
+        answer = self._ask(copies_question(self.target, workspaces))
         first, _, rest = answer.out.partition("\n")
         lines = (line.split(" ", 2) for line in rest.splitlines())
         rows = [row for row in lines if len(row) == 3 and not check_host_path(row[2].replace(" ", "_"))]
         now = parse_digits(first) or 0
-        files = self.read([(path, "") for _, _, path in rows])
+        files = self.read([(path, "") for _, _, path in rows]) if rows else []
         return [
             ManifestCopy(path, file.text, now - (parse_digits(current) or 0), now - (parse_digits(saved) or 0))
             for (current, saved, path), file in zip(rows, files, strict=True)
