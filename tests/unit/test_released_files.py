@@ -42,7 +42,7 @@ from runbook.planfile import load as planfile
 from runbook.procedures.registry import procedure_of_run
 from runbook.procedures.replay import replay, replay_run
 from runbook.runs import journal
-from runbook.stores import bundles, catalogue
+from runbook.stores import bundles, catalogue, fork_records
 from runbook.stores.copying import boot_key, spare_keys
 from runbook.stores.files import LocalStore
 from runbook.survey import saved
@@ -65,6 +65,7 @@ from tests.integration.compat.releases import (
     WITH_KEPT_SNAPSHOTS,
     WITH_OWN_STEPS,
     WITH_REPAIRS,
+    WITH_REVERTS,
     WITH_SPARE_KEYS,
     run,
 )
@@ -74,6 +75,7 @@ from tests.support.store import FilledStore
 each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
 each_resumable = pytest.mark.parametrize("release", RESUMABLE, ids=str)
 each_with_own_steps = pytest.mark.parametrize("release", WITH_OWN_STEPS, ids=str)
+each_with_reverts = pytest.mark.parametrize("release", WITH_REVERTS, ids=str)
 each_with_facts = pytest.mark.parametrize("release", WITH_FACTS, ids=str)
 # Each of these lists has pairs of a release and the name of a stored run.
 RESTORES = [(release, name) for release in RELEASES for name in ("refused", "killed", "closed")]
@@ -83,6 +85,8 @@ INCIDENTS = [
 ]
 OTHER_RUNS += INCIDENTS
 OTHER_RUNS += [(release, "own-steps") for release in WITH_OWN_STEPS]
+OTHER_RUNS += [(release, name) for release in WITH_REVERTS for name in ("object-revert", "edits")]
+KILLED_REVERTS = [(release, "killed-revert") for release in WITH_REVERTS]
 PAUSED = [(release, "paused") for release in WITH_OWN_STEPS]
 KEPT_SNAPSHOTS = [(release, "kept-snapshot") for release in WITH_KEPT_SNAPSHOTS]
 # The keys of a status whose values must be what the release itself printed.
@@ -133,7 +137,7 @@ def test_plans_are_valid_and_can_be_previewed(release, laptop):
     assert laptop.document("preview", release.stored / "plans/restore.yaml")["steps"]
 
 
-@pytest.mark.parametrize(("release", "name"), RESTORES + PAUSED + KEPT_SNAPSHOTS + OTHER_RUNS, ids=str)
+@pytest.mark.parametrize(("release", "name"), RESTORES + PAUSED + KEPT_SNAPSHOTS + KILLED_REVERTS + OTHER_RUNS, ids=str)
 def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name, laptop):
     run, recorded = laptop.run(release, name), (release.stored / name / "status.json").read_text()
     shown = laptop.runbook("status", run.id, "--output", "json").stdout
@@ -251,15 +255,15 @@ def test_the_plans_of_triage_are_valid(release, laptop):
     laptop.runbook("validate", *release.stored.glob("*/triage/*.yaml"))
 
 
-def bring_kept_copies(release, laptop):
+def bring_kept_copies(release, laptop, scenario="kept"):
     """Copy the release's kept copies to the laptop, and return their keys.
 
     A kept copy is encrypted data that runbook has downloaded and keeps in its state directory for a later command. The
     files get today's date, because runbook removes old ones.
     """
-    shutil.copytree(release.stored / "kept/state", laptop.home / "state", copy_function=shutil.copy)
+    shutil.copytree(release.stored / scenario / "state", laptop.home / "state", copy_function=shutil.copy)
     (laptop.home / "state").chmod(0o700)
-    return json.loads((release.stored / "kept/keys.json").read_text())
+    return json.loads((release.stored / scenario / "keys.json").read_text())
 
 
 def test_a_kept_parcel_is_found_by_its_plan(laptop):
@@ -318,6 +322,38 @@ def test_a_kept_point_in_time_snapshot_is_found_and_decrypted(release, laptop, m
         file = shutil.copyfile(plan.snapshot.path, laptop.home / "moment.db")
     assert laptop.document("snapshot", "verify", file)["revision"] == int(order_file.stem)
     assert "replicas: 2" in laptop.runbook("snapshot", "extract", file, "deployment/shop/web").stdout
+
+
+@each_with_reverts
+def test_the_saved_copy_of_an_unfinished_revert_has_its_objects(release, laptop):
+    """tests/integration/compat/test_killed_reverts.py resumes such a run on the lab."""
+    secret = bring_kept_copies(release, laptop, "killed-revert")["deleted"]
+    (copy,) = KeptCopy.list_reverts("kubernetes")
+    packed = copy.read(secret.encode())
+    assert [item.id.name for item in parcel.read_items(packed)] == ["stock"]
+    assert b'"name":"prices"' in gzip.decompress(packed)
+    run = laptop.run(release, "killed-revert")
+    assert laptop.document("status")["next"][0] == f"runbook resume {run.id}"
+
+
+@each_with_reverts
+def test_the_edits_of_a_restore_are_still_known(release, laptop):
+    run = laptop.run(release, "edits")
+    assert replay_run(run).edits.transaction_count == 1
+    assert "jobs/default/pay" in laptop.runbook("report", run.id).stdout
+
+
+@each_with_reverts
+def test_the_records_of_a_fork_are_read(release, laptop):
+    run = laptop.run(release, "edits")
+    store, _ = laptop.store(release, "edits")
+    (in_store,) = store.glob("*.fork.json")
+    on_host = release.stored / "edits/host/forks" / fork_records.name_on_host(run.id)
+    for record in (in_store, on_host):
+        (fork,) = fork_records.parse_record(record.read_bytes())
+        (written,) = json.loads(record.read_text())["forks"]
+        assert written.items() <= fork_records.fork_document(fork).items()
+    assert laptop.document("snapshot", "list", f"file://{store}")["foreign"] == []
 
 
 @pytest.mark.parametrize("release", WITH_REPAIRS, ids=str)

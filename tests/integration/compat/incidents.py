@@ -1,4 +1,7 @@
-"""An incident for each repair that came with 0.4.0. The recorder and the tests of killed runs share them."""
+"""An incident for each repair that came with 0.4.0, and one for a revert.
+
+The recorder and the tests of killed runs share them.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +11,7 @@ from dataclasses import dataclass
 from tests.integration.compat.release_driver import ReleaseDriver
 from tests.lab.addresses import move
 from tests.lab.repairkit import MANIFESTS, plan, restore_alone
+from tests.lab.stories.cluster import write_note
 from tests.support.lab_shop import delete, open_shop
 
 FORMER = "/etc/kubernetes/manifests.old"
@@ -30,6 +34,18 @@ class Incident:
 def lose_the_shop(at):
     open_shop(at)
     delete(at)
+
+
+def make_a_bad_sync(at):
+    """Overwrite the note "prices", delete the note "stock", and write a later note. Return the command that reverts."""
+    write_note(at, "good", name="prices")
+    write_note(at, "good", name="stock")
+    before = at.revision("m1")
+    write_note(at, "bad", name="prices")
+    at.kubectl("delete", "configmap", "stock", "--namespace=default")
+    after = at.revision("m1")
+    write_note(at, "later work", name="later")
+    return ("revert", "--to", str(before), "--through", str(after), *at.logins())
 
 
 def _lose_a_certificate(at):

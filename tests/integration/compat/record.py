@@ -20,7 +20,7 @@ from runbook.lab import Lab
 from runbook.lab.guest import kernel
 from runbook.stores.copying import boot_key
 from tests.integration.compat import fact_keys, options
-from tests.integration.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop
+from tests.integration.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop, make_a_bad_sync
 from tests.integration.compat.own_steps import with_pause_at
 from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import (
@@ -31,6 +31,7 @@ from tests.integration.compat.releases import (
     WITH_KEPT_SNAPSHOTS,
     WITH_OWN_STEPS,
     WITH_REPAIRS,
+    WITH_REVERTS,
     WITH_SPARE_KEYS,
     run,
 )
@@ -123,9 +124,14 @@ def runs(release, at, out):
     keep("closed")
 
 
+def hide_installation(release, plan):
+    """A plan names its schema's file, which is in this machine's cache."""
+    plan.write_text(plan.read_text().replace(str(release.python().parents[1]), "/opt/runbook"))
+
+
 def whole_run(release, at, out, name, plan):
     """Run a plan and finish the run. A test cuts the journal to get an unfinished one."""
-    plan.write_text(plan.read_text().replace(str(release.python().parents[1]), "/opt/runbook"))
+    hide_installation(release, plan)
     at.released(release, "run", plan, "--yes")
     at.released(release, "finish", "--yes")
     keep_run(release, at, out, name)
@@ -222,6 +228,37 @@ def hold(release, at, out):
     shutil.copy(at.age_key, out / "hold")
 
 
+def object_revert(release, at, out):
+    """A revert that is killed before its objects are on the host, with its saved copy; and the same run, closed."""
+    plan = at.home / "revert.yaml"
+    at.released(release, *make_a_bad_sync(at), "-o", plan)
+    hide_installation(release, plan)
+    at.killed(release, ("run", plan, "--yes"), {"event": "step", "step": "LockHosts", "to": "DONE"})
+    kept = out / "killed-revert"
+    keep_run(release, at, out, kept.name, "engine.key")
+    for directory in ("deleted", "undeleted"):
+        shutil.copytree(at.home / "state" / directory, kept / "state" / directory)
+    keys = {"deleted": at.sh("m1", "sha512sum /etc/kubernetes/pki/sa.key").split()[0]}
+    (kept / "keys.json").write_text(json.dumps(keys, indent=1) + "\n")
+    at.released(release, "resume")
+    at.released(release, "finish", "--yes")
+    keep_run(release, at, out, "object-revert")
+
+
+def edits_and_forks(release, at, out):
+    """A restore from a store that edits a finished Job, and the records of its fork in the store and on the host."""
+    job = {"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "pay", "namespace": "default", "uid": "1"}}
+    finished = {"succeeded": 1, "conditions": [{"type": "Complete", "status": "True"}]}
+    at.put("/registry/jobs/default/pay", json.dumps(job | {"status": {"active": 1}}))
+    at.released(release, "snapshot", "save", at.write_backup())
+    at.put("/registry/jobs/default/pay", json.dumps(job | {"status": finished}))
+    os.environ["RUNBOOK_AGE_IDENTITY"] = str(at.age_key)
+    whole_run(release, at, out, "edits", at.write_plan(snapshot={"from": f"file://{at.home}/store?latest"}))
+    shutil.copytree(at.home / "store", out / "edits/store")
+    shutil.copy(at.age_key, out / "edits")
+    shutil.copytree(f"/proc/{at.lab.host_pid('m1')}/root/var/lib/etcd-runbook/forks", out / "edits/host/forks")
+
+
 def forms(release, out):
     (out / "fact-keys.txt").write_text(run(release.python(), "-I", fact_keys.__file__))
 
@@ -269,6 +306,10 @@ def main(version):
     if release in WITH_KEPT_SNAPSHOTS:
         with on_a_lab(release, HOME / "kept-snapshot", nodes=1) as at:
             kept_snapshot(release, at, out)
+    if release in WITH_REVERTS:
+        for part in (object_revert, edits_and_forks):
+            with on_a_lab(release, HOME / part.__name__, nodes=1) as at:
+                part(release, at, out)
     shutil.rmtree(release.stored, ignore_errors=True)
     shutil.copytree(out, release.stored)
 

@@ -48,6 +48,8 @@ class Release:
     locked: str
     """The file that pins its dependencies."""
     journal_module: str
+    pythons: str = ">=3.11,<3.15"
+    """The versions of Python for which its locked packages have wheels."""
 
     def __str__(self):
         return self.version
@@ -78,16 +80,13 @@ class Release:
             if not ((home / "ready").exists() and python.exists()):
                 shutil.rmtree(home, ignore_errors=True)
                 source = self.check_out(home / "source")
-                uv("venv", "--quiet", "--python", PYTHONS_OF_RELEASES, home / "venv")
+                uv("venv", "--quiet", "--python", self.pythons, home / "venv")
                 pinned = ("--constraint", source / self.locked)
                 uv("pip", "install", "--quiet", "--python", python, *pinned, f"git+{source.as_uri()}@{self.commit}")
                 shutil.rmtree(source)
                 (home / "ready").touch()
         return python
 
-
-PYTHONS_OF_RELEASES = ">=3.11,<3.15"
-"""The packages that the releases have locked have wheels for these versions."""
 
 FIRST = Release("0.1.0", "465b10bfe23566ecef45bf18696d26b4e07de2fc", "constraints.txt", "runbook.journal")
 SECOND = Release("0.2.0", "9968abf940e90ed816ab6470ac91c3e483aa7fd6", "requirements.txt", "runbook.runs.journal")
@@ -98,7 +97,10 @@ SIXTH = Release("0.6.0", "0d7b90c0850f6052daad62549550b04cdd070dc3", "requiremen
 SEVENTH = Release("0.7.0", "542edfcfa709e54606286ead9bf8d3b4eceb9314", "requirements.txt", "runbook.runs.journal")
 EIGHTH = Release("0.8.0", "7efc46b8d4eef9bed7de5a96bb74e507ddbb02e0", "requirements.txt", "runbook.runs.journal")
 NINTH = Release("0.9.0", "3f7d208f959c40fa57b52f58792c915fdbe3007c", "requirements.txt", "runbook.runs.journal")
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH)
+TENTH = Release(
+    "0.10.0", "d412bcc96d19f1e07f5b234d4f2ca7000bb919a1", "requirements.txt", "runbook.runs.journal", "==3.15.*"
+)
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH)
 RESUMABLE = RELEASES[1:]
 """The releases whose unfinished runs today's program continues. They also sign, follow and drill."""
 WITH_REPAIRS = RELEASES[2:]
@@ -115,21 +117,10 @@ WITH_IGNORED_CHECKS = RELEASES[6:]
 """The releases that take --ignore-check."""
 WITH_KEPT_SNAPSHOTS = RELEASES[7:]
 """The releases whose rollback keeps the only copy of the snapshot on a host."""
+WITH_REVERTS = RELEASES[9:]
+"""The releases that revert objects, edit restored objects, and record their forks."""
 LAST = RELEASES[-1]
-ANNOUNCED_OPTION_BREAKS: set[str] = {"runbook snapshot follow --new-cluster: is a flag"}
+ANNOUNCED_OPTION_BREAKS: set[str] = set()
 """What today's command line has changed since LAST on purpose. The changelog has an upgrade step for each."""
-_COUNTS_OF_AN_UNASKED_ROLLBACK = (
-    "rollback: stakes.stakes.loss",
-    "rollback: stakes.accepted.loss",
-    *(f"{call}.stakes.loss" for call in ("rollback: result", "finish: result", "report of a repair: ")),
-    *(f"{call}.lost.accepted" for call in ("rollback: result", "finish: result", "report of a repair: ")),
-)
-ANNOUNCED_OUTPUT_BREAKS: set[str] = {
-    "init: .plan.spec.cluster.bumpRevision is gone",
-    *(
-        f"{path}{key} is gone"
-        for path in _COUNTS_OF_AN_UNASKED_ROLLBACK
-        for key in ("", ".created", ".changed", ".deleted", ".changed_nodes")
-    ),
-}
+ANNOUNCED_OUTPUT_BREAKS: set[str] = set()
 """The same for exit codes and JSON."""
