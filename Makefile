@@ -12,7 +12,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help help-all release-gate soak lint-code lab-tools real-tools soak-tools \
 	demo test test-more test-tutorial lint shellcheck test-unit test-faults \
 	test-slice more-tools etcd-3.7 kubernetes-types \
-	compat coverage mutation sweep broken-clusters meddler damage acks bench test-real real real-up real-down test-vm dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
+	compat coverage mutation sweep broken-clusters meddler lives damage acks bench test-real real real-up real-down test-vm dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 USUAL = demo|test|test-more|release-gate|soak|lint|test-unit|docs|dist|help-all
 LIST = sed -n 's/^\([a-z][a-z0-9.-]*\):.*\#\# /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-16s %s\n", $$1, $$2 }'
@@ -110,6 +110,10 @@ broken-clusters: setup tools ## break labs at random, follow triage, ask etcd; S
 meddler: SEEDS = 1-30
 meddler: setup tools ## let somebody else act during runs on the lab, and ask etcd; SEEDS=1-3 for fewer, RELEASE=0.7.0 for that build
 	$(BIN)/python -m tests.lab.meddler $(SEEDS) $(if $(RELEASE),--release $(RELEASE))
+
+lives: SEEDS = 1-1000
+lives: setup tools ## play random lives of a cluster on the lab for an hour, and look for every object; SEEDS=1-3 or MINUTES=10 for fewer
+	$(BIN)/python -m tests.lab.lives $(SEEDS) $(if $(MINUTES),--minutes $(MINUTES))
 
 damage: setup tools etcd-3.6 etcd-3.7 ## damage real members' disks in thousands of ways, and recover from each (20 minutes)
 	$(BIN)/python -m benchmarks.damage
