@@ -22,7 +22,7 @@ from runbook.model.plan import Node
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile import load as planfile
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import Copy, CopyKind, CopyState, Presence, SetupEvidence, with_misfits
+from runbook.sources.copies.copy import Copy, CopyKind, CopyState, Presence, SetupEvidence, raft_of, with_misfits
 from runbook.sources.foreign.belonging import OTHER_CA, WantedCluster
 from runbook.survey.copies.member_data import LOSS_WITHOUT_LOG, list_members
 from runbook.survey.copies.run_records import SwapRecord
@@ -207,7 +207,9 @@ def _judge_disk(disk: Disk, wanted: WantedCluster, *, is_named: bool = False) ->
     lists_a_member = any(
         peer.name == node.name or peer.peer_urls & set(node.peer_urls) for peer in peers for node in wanted.members
     )
-    if not (lists_a_member or is_named):
+    # Without flags, `etcdutl snapshot restore` lists one member at localhost. That says nothing about the cluster.
+    has_default_member = bool(peers) and not raft_of(disk.position).addresses
+    if not (lists_a_member or has_default_member or is_named):
         return CopyState.UNREAD, "it is from another cluster"
     disk.read_log()
     if started_empty(disk.candidate()) and not (disk.cluster_identity and disk.cluster_identity.workloads):

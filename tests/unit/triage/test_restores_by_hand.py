@@ -256,6 +256,18 @@ def test_a_directory_on_which_no_etcd_has_run_comes_last_if_its_objects_cannot_b
     assert facts.undecided == ()
 
 
+def test_a_directory_that_was_restored_without_flags_is_not_taken_for_another_cluster(site):
+    (etcd,) = site.members
+    directory = etcd.box.directory / "from-backup"
+    etcdutl = etcd.program.with_name("etcdutl")
+    etcd.box.run("etcdutl", [etcdutl, "snapshot", "restore", etcd.snapshot(), f"--data-dir={directory}"], 120)
+
+    disk = CopiedDisk(directory, "m1")
+    facts = triage(site, aside=[leftover := SetAsideDirectory(disk, "/var/lib/etcd-from-backup/member")])
+    disk.close()
+    assert [copy.source for copy in facts.copies if copy.chosen] == [leftover.url]
+
+
 @pytest.mark.parametrize(
     "is_after_the_backup",
     [pytest.param(False, id="older than the backup"), pytest.param(True, id="newer than the backup")],
