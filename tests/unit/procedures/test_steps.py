@@ -46,6 +46,7 @@ STEPS = kubeadm.STEPS
 TEXTS = set(all_scripts().values())
 TEXTS |= {'"$@" > /dev/null', clients.ONCE_ALLOWED_SCRIPT, clients.WITHOUT_ETCD_SCRIPT}
 TEXTS |= {
+    open_database.SAVE,
     tools.RUN_SCRIPT,
     tools.GATHER_SCRIPT,
     tools.WITH_CRICTL_SCRIPT,
@@ -183,9 +184,7 @@ def test_plan_text_is_never_part_of_a_script(one: str, two: str, three: str) -> 
                 words = command.unmasked_argv()
                 for index, word in enumerate(words):
                     if word == "-c" and words[index - 1] == "sh":
-                        assert words[index + 1] in {*TEXTS, open_database.SAVE}, (
-                            f"{step.id()}: a shell text that is not a constant"
-                        )
+                        assert words[index + 1] in TEXTS, f"{step.id()}: a shell text that is not a constant"
                         assert words[index + 2] == "runbook"
                 assert words[0] in {*PROGRAMS, nasty.tools.etcdctl, nasty.tools.etcdutl}
                 assert shlex.split(shlex.join(words)) == list(words)
