@@ -164,9 +164,7 @@ def _was_shown(generation: RunHistory, count: LossCount, accepted: Stakes) -> bo
     """
     is_only_history = isinstance(count.amount, Counted) and count.member in accepted.hosts
     had_quorum = accepted.service in (ServiceLevel.ETCD, ServiceLevel.API)
-    if generation.generation.is_rollback:  # `--discard-writes` names the loss: all that the serving cluster has taken
-        return is_only_history and had_quorum and not count.other_clusters
-    finding = stakes.find_loss_finding(generation.findings)
+    finding = None if generation.generation.is_rollback else stakes.find_loss_finding(generation.findings)
     was_compared = bool(finding and finding.data.get("compared_with") == count.member)
     if accepted.loss is None or not (is_only_history or was_compared):
         return False

@@ -19,8 +19,8 @@ from runbook.comparison.changes import Changes, compare
 from runbook.comparison.count import LossCount
 from runbook.comparison.protection.remaining import REDUCED_BY_EDITS
 from runbook.comparison.stamps import Stamps
-from runbook.comparison.summary import summarize
-from runbook.guidance.stakes import accepted_stakes, latest_stakes
+from runbook.comparison.summary import describe_by_kind, first_names, summarize
+from runbook.guidance.stakes import latest_stakes
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.plan import Plan
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
@@ -63,6 +63,12 @@ class DiscardedWrites:
             return f"{written} {unknown}"
         return written if self.loss.has_objects else f"{written} The rollback changes no object so far."
 
+    def name_objects(self) -> str:
+        """Return one sentence about the objects whose changes are discarded; "" if none is known."""
+        summary = summarize(self.objects or Changes())
+        counts = describe_by_kind(summary)
+        return f"the rollback discards these changes: {counts}; for example: {first_names(summary)}" if counts else ""
+
     def format_objects(self, screen: Screen, below: Sequence[str]) -> list[str]:
         """Return the lines about the objects and the hazards, which stand above the lines ``below``."""
         summary = summarize(self.objects or Changes())
@@ -90,7 +96,7 @@ def assess_rollback(
 def _assess(plan: Plan, inputs: RunInputs, history: RunHistory, writes: DiscardedWrites) -> Assessment:
     members = tuple(node.name for node in plan.members if node.name not in inputs.absent)
     stakes = replace(writes.revisions_at_stake, hosts=members, service=writes.service, loss=writes.loss)
-    return Assessment(stakes, (), partial(_rollback_question, history, writes))
+    return Assessment(stakes, (), partial(_rollback_question, history, writes), writes.name_objects())
 
 
 def assess_begun_rollback(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> Assessment:
@@ -99,23 +105,8 @@ def assess_begun_rollback(plan: Plan, inputs: RunInputs, history: RunHistory, ho
     return assess_rollback(plan, inputs, history.before_generation, hosts, source_host)
 
 
-def look_at_begun_rollback(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> Assessment:
-    """Return the same stakes, but leave the old data unread at the first look, unless a question needs its objects."""
-    if accepted_stakes(history):  # a later look may have to say how much more is lost
-        return assess_begun_rollback(plan, inputs, history, hosts)
-    writes = count_discarded(plan, inputs, history.before_generation, hosts, with_objects=False)
-    assessment = _assess(plan, inputs, history.before_generation, writes)
-    return replace(assessment, question=lambda: assess_begun_rollback(plan, inputs, history, hosts).question())
-
-
 def count_discarded(
-    plan: Plan,
-    inputs: RunInputs,
-    history: RunHistory,
-    hosts: Hosts,
-    source_host: str = "",
-    *,
-    with_objects: bool = True,
+    plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts, source_host: str = ""
 ) -> DiscardedWrites:
     """Return what a rollback would change. Reads only. No answer is no reason to refuse the rollback."""
     members = [Target(plan, inputs, node) for node in plan.members if node.name not in inputs.absent]
@@ -141,8 +132,7 @@ def count_discarded(
             return uncounted
         if not newest.has_leader and len(running_members) < len(members):  # a silent member may have later writes
             return uncounted
-        can_compare = with_objects and newest.is_complete
-        returning = _read_returning_keys(members, history, hosts, source_host) if can_compare else None
+        returning = _read_returning_keys(members, history, hosts, source_host) if newest.is_complete else None
         objects = None if returning is None else compare(replaced=newest.keys, served=returning)
         return replace(uncounted, revisions=newest.revision - start_revision, objects=objects)
     return DiscardedWrites()

@@ -132,6 +132,8 @@ class Guard:
         if decision.action is Action.GO_ON and (consent.yes or consent.accepted is None):
             consent.accept(stakes)
         self._record(stakes, decision)
+        if assessment.notice and not consent.ask:
+            terminal.warn(assessment.notice)
         if decision.action is Action.GO_ON or self._will_outage_refuse(decision):
             consent.has_waited = False
             return ()

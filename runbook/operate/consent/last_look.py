@@ -110,7 +110,7 @@ class LastLook:
         earlier = [finding for finding in checking.first_findings(history) if not finding.has_mark(_SOURCE_LOST)]
         checks = self._select(is_wanted)
         if history.generation.is_rollback:
-            assessment = discarded_writes.look_at_begun_rollback(plan, inputs, history, self.hosts)
+            assessment = discarded_writes.assess_begun_rollback(plan, inputs, history, self.hosts)
             return replace(assessment, findings=self._merge(earlier, checks, self._repeat(checks, plan)))
 
         readable = plan

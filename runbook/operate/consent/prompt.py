@@ -32,6 +32,8 @@ class Assessment:
     stakes: Stakes
     findings: Sequence[Finding] = ()
     question: Callable[[], str] = str
+    notice: str = ""
+    """The loss, for a command that asks nothing, unless a finding names it."""
 
 
 @dataclass

@@ -119,7 +119,7 @@ def test_old_data_that_a_refused_rollback_has_found_is_kept():
 @pytest.mark.parametrize(
     ("accepted", "ground"),
     [
-        pytest.param(Stakes(hosts=ALL, service=ServiceLevel.ETCD), Evidence.LOSS_ACCEPTED, id="the cluster served"),
+        pytest.param(SERVING, Evidence.LOSS_ACCEPTED, id="the loss was shown"),
         pytest.param(DEAD, KeepReason.UNACCEPTED, id="nobody could see the writes"),
     ],
 )

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping, Sequence
 from types import SimpleNamespace
 
 import pytest
 
+from runbook.base.errors import Refused
 from runbook.comparison.changes import Changes
 from runbook.comparison.stamps import Stamp
 from runbook.model.generation import FIRST_GENERATION, Generation
@@ -14,10 +16,12 @@ from runbook.model.stakes import ServiceLevel
 from runbook.model.step import Command, Result
 from runbook.model.time_limit import TIMED_OUT
 from runbook.operate.consent import discarded_writes
-from runbook.operate.consent.discarded_writes import DiscardedWrites, assess_rollback, count_discarded
-from runbook.procedures.etcd import scripts
+from runbook.operate.consent.discarded_writes import DiscardedWrites, count_discarded
+from runbook.operate.wrap_up.replaced_run import require_own_data
+from runbook.procedures.replay import replay
 from runbook.runs.run_history import RunHistory
 from tests.support.fake.sessions import PROCEDURE, RUN_INPUTS, plan
+from tests.support.journal_lines import HEADER, line
 
 FIGURES = '{"hash": 1, "revision": 50, "totalKey": 1, "totalSize": 1}'
 OLD_KEYS = {b"/registry/secrets/a/c": Stamp(3, 3), b"/registry/pods/a/d": Stamp(4, 4)}
@@ -135,19 +139,21 @@ def test_the_question_says_that_the_state_of_the_returning_jobs_is_unknown(revis
 
 
 @pytest.mark.parametrize(
-    ("about_the_data", "counts"),
+    ("about_the_data", "goes_on"),
     [
         pytest.param(Result(0, ""), True, id="the data is from this run"),
         pytest.param(Result(TIMED_OUT), True, id="the question about the data times out"),
         pytest.param(Result(0, "the data has been replaced"), False, id="a later restore has replaced the data"),
     ],
 )
-def test_the_bump_of_a_later_restore_is_not_counted_as_writes(about_the_data, counts):
-    def answer(command):
-        is_about_the_data = scripts.DATA_REPLACED in command.unmasked_argv()
-        return about_the_data if is_about_the_data else Result(0, format_listing(revision=570 + 4321))
+def test_a_rollback_is_refused_before_the_question_only_if_its_data_was_replaced(about_the_data, goes_on):
+    hosts = SimpleNamespace(ask=lambda asks: {host: [about_the_data] * len(asks[host]) for host in asks})
+    history = replay([line("run", 0, **HEADER)])
+    with contextlib.nullcontext() if goes_on else pytest.raises(Refused, match="cannot be rolled back"):
+        require_own_data(plan(), RUN_INPUTS, history, hosts)
 
-    hosts = SimpleNamespace(ask=lambda asks: {host: list(map(answer, commands)) for host, commands in asks.items()})
-    history = RunHistory(PROCEDURE.effects, generation=Generation(1, revision=70, bump=500))
-    question = assess_rollback(plan(), RUN_INPUTS, history, hosts).question()
-    assert ("4321" in question) is counts
+
+def test_a_rollback_that_asks_nothing_names_the_objects_that_it_discards():
+    writes = DiscardedWrites(9, Changes(created=[b"/registry/secrets/shop/key"]))
+    assert "secrets/shop/key" in writes.name_objects()
+    assert DiscardedWrites(9, Changes()).name_objects() == ""
