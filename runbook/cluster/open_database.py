@@ -16,6 +16,7 @@ from runbook.model.step import Command, Target
 CHECK = "open-database"
 """The check that `--ignore-check` names to stop etcd although its database cannot be saved."""
 SAVE = Script("open_database.SAVE", OPEN_DATABASES + HIDDEN_DIRECTORIES + load(__file__, "save_open_database"))
+UNLESS_ONLY_OPEN = Script("open_database.UNLESS_ONLY_OPEN", OPEN_DATABASES + load(__file__, "unless_only_open"))
 
 
 def saving_first(target: Target, stop: Command) -> Command:
@@ -30,3 +31,11 @@ def saving_first(target: Target, stop: Command) -> Command:
         "optional" if ignores_any(target.plan, target.inputs, CHECK) else "",
     )
     return guarded(replace(stop, timeout=max(stop.timeout, target.plan.timeouts.restore)), SAVE, *words)
+
+
+def unless_only_open(target: Target, snapshot: Command) -> Command:
+    """Return the command that takes a snapshot, so that it is skipped if etcd's database has no file any more.
+
+    etcd opens that file again by its name for a snapshot. If that fails, the client waits until its timeout.
+    """
+    return guarded(snapshot, UNLESS_ONLY_OPEN, data_directories.data_dir_before_swap(target), str(peer_port(target)))

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from runbook.base import untrusted
 from runbook.base.waits import WAITS
-from runbook.cluster import kubernetes
+from runbook.cluster import kubernetes, open_database
 from runbook.cluster.clients import etcd_socket_filter, etcdctl, kubectl
 from runbook.cluster.commands import judge_exit_code, path_in_generation_dir, path_in_run_dir, script
 from runbook.cluster.ports import client_port, peer_port
@@ -76,15 +76,16 @@ def save_discarded_data(target: Target) -> Sequence[Command]:
     mark_if_serving = script(scripts.ANSWERED, *args, timeout=target.plan.timeouts.command, optional=True)
     etcdctl_save = etcdctl(target, "snapshot", "save", timeout=max(5.0, timeout - 15)).unmasked_argv()
     guarded_save = ("sh", "-c", scripts.WHILE_OPEN, "runbook", str(client_port(target)), *etcdctl_save)
+    save = script(
+        scripts.KEEP_DISCARDED, marker, _discarded_db_path(target), *guarded_save, timeout=timeout, optional=True
+    )
     # A snapshot from before a revival lacks the writes since.
     outdated = (f"{marker}.saved", _discarded_db_path(target))
     remove_outdated = script(scripts.REMOVE, *outdated, timeout=target.plan.timeouts.command)
     return [
         *([remove_outdated] if target.inputs.was_revived else []),
         mark_if_serving,
-        script(
-            scripts.KEEP_DISCARDED, marker, _discarded_db_path(target), *guarded_save, timeout=timeout, optional=True
-        ),
+        open_database.unless_only_open(target, save),
     ]
 
 

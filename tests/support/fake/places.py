@@ -88,7 +88,8 @@ def _within(place: Place, job: Job) -> Place:
 def _script(action: Action) -> str:
     if isinstance(action, Upload):
         return "upload"
-    scripts = (word for word in action.argv if isinstance(word, Script) and word != open_database.SAVE)
+    guards = (open_database.SAVE, open_database.UNLESS_ONLY_OPEN)
+    scripts = (word for word in action.argv if isinstance(word, Script) and word not in guards)
     return next((script.name for script in scripts), action.unmasked_argv()[0])
 
 

@@ -2,13 +2,18 @@
 
 import shutil
 import subprocess
+from dataclasses import replace
 
 import pytest
 
 from runbook.cluster import open_database
 from runbook.cluster.data_location import LOOK, parse_location
-from runbook.model.step import Result
+from runbook.model.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, Generation
+from runbook.model.step import Effect, Result, Target
+from runbook.supervisors.static_pods.supervisor import StaticPods
+from runbook.supervisors.systemd.supervisor import Units
 from tests.support import members as real
+from tests.support.fake.sessions import PROCEDURE, RUN_INPUTS, plan
 
 pytestmark = pytest.mark.slow
 WRITE = b"the last write"
@@ -74,3 +79,33 @@ def test_etcd_is_stopped_without_a_copy_only_if_the_check_is_ignored(member):
     assert member.process.poll() is None
     assert stop(member, saved_in="/dev/null", optional="optional").returncode == 0
     assert member.process.wait(10) is not None
+
+
+def test_no_snapshot_is_asked_of_an_etcd_that_could_never_send_it(member):
+    argv = ["sh", "-c", open_database.UNLESS_ONLY_OPEN, "runbook", member.data, find_port(member), "echo", "asked"]
+    assert subprocess.check_output(argv, text=True) == "asked\n"
+    (member.data / "member/snap/db").unlink()
+    assert subprocess.check_output(argv, text=True) == ""
+
+
+@pytest.mark.parametrize(
+    ("steps", "generation"),
+    [
+        pytest.param(PROCEDURE.steps, FIRST_GENERATION, id="a restore"),
+        pytest.param(PROCEDURE.rollback_steps, Generation(1, data_to_restore=OLD_DATA), id="a late rollback"),
+        pytest.param(PROCEDURE.rollback_steps, Generation(2, RESTORED_DATA, base_number=1), id="to-restored"),
+    ],
+)
+@pytest.mark.parametrize("returning_node", [pytest.param("", id="present"), pytest.param("m1", id="returning")])
+def test_the_step_that_stops_etcd_saves_first(steps, generation, returning_node):
+    inputs = replace(RUN_INPUTS, generation=generation, returning_node=returning_node)
+    (step,) = (step for step in steps if Effect.STOPS_ETCD in step.effects)
+    *_, stop_command = step.do(Target(plan(), inputs, plan().node("m1")))
+    assert open_database.SAVE in stop_command.argv
+
+
+@pytest.mark.parametrize("supervisor", [StaticPods, Units])
+def test_the_stops_of_a_repair_and_of_a_fence_save_first(supervisor):
+    editor = supervisor(Target(plan(), RUN_INPUTS, plan().node("m1")))
+    for commands in (editor.save_and_stop("etcd"), editor.fence()):
+        assert open_database.SAVE in commands[-1].argv
