@@ -19,7 +19,7 @@ from runbook.comparison.changes import Changes, compare
 from runbook.comparison.count import LossCount
 from runbook.comparison.protection.remaining import REDUCED_BY_EDITS
 from runbook.comparison.stamps import Stamps
-from runbook.comparison.summary import describe_by_kind, first_names, summarize
+from runbook.comparison.summary import describe_effects, first_names, summarize
 from runbook.guidance.stakes import latest_stakes
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.plan import Plan
@@ -48,6 +48,13 @@ class DiscardedWrites:
         """The counts."""
         return Loss.from_figures(summarize(self.objects)) if self.objects else None
 
+    def list_changes(self) -> dict[str, object]:
+        """Return the fields that show the objects in the journal, also if nobody is asked; none if they are unknown."""
+        summary = summarize(self.objects or Changes())
+        if not (effects := describe_effects(summary)):
+            return {}
+        return {"changes": f"{effects}: {first_names(summary)}", "namespaces": summary["namespaces"]}
+
     def describe(self) -> str:
         """Return the sentences for the question."""
         if self.revisions is None:
@@ -62,12 +69,6 @@ class DiscardedWrites:
             unknown = "It is unknown which Jobs have finished in the data that returns; those do not run again."
             return f"{written} {unknown}"
         return written if self.loss.has_objects else f"{written} The rollback changes no object so far."
-
-    def name_objects(self) -> str:
-        """Return one sentence about the objects whose changes are discarded; "" if none is known."""
-        summary = summarize(self.objects or Changes())
-        counts = describe_by_kind(summary)
-        return f"the rollback discards these changes: {counts}; for example: {first_names(summary)}" if counts else ""
 
     def format_objects(self, screen: Screen, below: Sequence[str]) -> list[str]:
         """Return the lines about the objects and the hazards, which stand above the lines ``below``."""
@@ -90,13 +91,9 @@ def assess_rollback(
     ``source_host`` is the member whose data returns, if that is decided.
     """
     writes = count_discarded(plan, inputs, history, hosts, source_host)
-    return _assess(plan, inputs, history, writes)
-
-
-def _assess(plan: Plan, inputs: RunInputs, history: RunHistory, writes: DiscardedWrites) -> Assessment:
     members = tuple(node.name for node in plan.members if node.name not in inputs.absent)
     stakes = replace(writes.revisions_at_stake, hosts=members, service=writes.service, loss=writes.loss)
-    return Assessment(stakes, (), partial(_rollback_question, history, writes), writes.name_objects())
+    return Assessment(stakes, (), partial(_rollback_question, history, writes), writes.list_changes())
 
 
 def assess_begun_rollback(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> Assessment:

@@ -131,9 +131,7 @@ class Guard:
         decision = consent.decide(stakes)
         if decision.action is Action.GO_ON and (consent.yes or consent.accepted is None):
             consent.accept(stakes)
-        self._record(stakes, decision)
-        if assessment.notice and not consent.ask:
-            terminal.warn(assessment.notice)
+        self._record(assessment, decision)
         if decision.action is Action.GO_ON or self._will_outage_refuse(decision):
             consent.has_waited = False
             return ()
@@ -179,11 +177,12 @@ class Guard:
             return False
         return all(result.epoch == self._active_run.journal.epoch for result in history.entries(CheckResult))
 
-    def _record(self, stakes: Stakes, decision: Decision) -> None:
+    def _record(self, assessment: Assessment, decision: Decision) -> None:
         fields: dict[str, object] = {
-            "stakes": stakes.to_stored(),
+            "stakes": assessment.stakes.to_stored(),
             "accepted": (self._consent.accepted or Stakes()).to_stored(),
             "worse": [{"id": change.id, "text": change.text} for change in decision.worsenings],
+            **assessment.objects,
         }
         if self._consent.yes or self._consent.answer_count:
             fields[run_stakes.CONFIRMED_KEY] = True

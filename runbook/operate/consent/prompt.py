@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.clock import uptime
@@ -32,8 +32,8 @@ class Assessment:
     stakes: Stakes
     findings: Sequence[Finding] = ()
     question: Callable[[], str] = str
-    notice: str = ""
-    """The loss, for a command that asks nothing, unless a finding names it."""
+    objects: Mapping[str, object] = frozendict()
+    """For a rollback: the fields of the journal's line that name what it changes. A restore has a finding for that."""
 
 
 @dataclass

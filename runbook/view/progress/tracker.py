@@ -447,7 +447,10 @@ class Tracker:
     def _stakes(self, entry: Entry) -> list[str]:
         worse = entry.line.get("worse")
         changes = worse if isinstance(worse, list) else []
-        return [f"  ! {change.get('text')}" for change in changes if isinstance(change, dict)]
+        lines = [f"  ! {change.get('text')}" for change in changes if isinstance(change, dict)]
+        if objects := entry.line.get("changes"):
+            lines.append(f"  ! with this rollback, {objects}")
+        return lines
 
     def _loss(self, entry: Entry) -> list[str]:
         return [f"the loss could not be counted again: {entry.line.get('why')}"] if entry.line.get("failed") else []

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 from collections.abc import Mapping, Sequence
 from types import SimpleNamespace
 
@@ -20,6 +21,7 @@ from runbook.operate.consent.discarded_writes import DiscardedWrites, count_disc
 from runbook.operate.wrap_up.replaced_run import require_own_data
 from runbook.procedures.replay import replay
 from runbook.runs.run_history import RunHistory
+from tests.support.driver.fake import FakeDriver
 from tests.support.fake.sessions import PROCEDURE, RUN_INPUTS, plan
 from tests.support.journal_lines import HEADER, line
 
@@ -153,7 +155,20 @@ def test_a_rollback_is_refused_before_the_question_only_if_its_data_was_replaced
         require_own_data(plan(), RUN_INPUTS, history, hosts)
 
 
-def test_a_rollback_that_asks_nothing_names_the_objects_that_it_discards():
-    writes = DiscardedWrites(9, Changes(created=[b"/registry/secrets/shop/key"]))
-    assert "secrets/shop/key" in writes.name_objects()
-    assert DiscardedWrites(9, Changes()).name_objects() == ""
+@pytest.mark.parametrize(
+    "returns", [pytest.param(False, id="a late rollback"), pytest.param(True, id="a return to the restored data")]
+)
+def test_a_rollback_that_asks_nobody_names_its_loss_before_the_outage(returns, tmp_path, monkeypatch):
+    responder = FakeDriver(tmp_path, monkeypatch)
+    responder.restore()
+    if returns:
+        responder.runbook("rollback", "--discard-writes")
+    writes = DiscardedWrites(9, Changes(created=[b"/registry/configmaps/shop/orders"]), ServiceLevel.ETCD)
+    monkeypatch.setattr(discarded_writes, "count_discarded", lambda *_: writes)
+
+    options = ["--to-restored"] if returns else []
+    printed = responder.runbook("rollback", "--discard-writes", *options, "--output", "json").stdout
+
+    events = [json.loads(line) for line in printed.splitlines()]
+    outage = [event.get("step") for event in events].index("StopApiServers")
+    assert any("configmaps/shop/orders" in event["message"] for event in events[:outage])
