@@ -17,7 +17,8 @@ from runbook.engine.engine import Engine
 from runbook.guidance import host_facts, only_copies
 from runbook.guidance.engine_advice import EngineAdvice
 from runbook.model.edits import NO_EDITS, PROTECTS
-from runbook.model.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, GenerationOptions
+from runbook.model.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, GenerationOptions, generation_tag
+from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.kept_files import Evidence, KeepReason
 from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
 from runbook.model.services import API_AND_CONTROLLERS, ETCD
@@ -356,11 +357,19 @@ class Simulation:
         return judge(replace(history, run_id=RUN, header=header))
 
     def after_finish(self) -> list[str]:
-        """What ``finish`` leaves, which must be nothing."""
+        """What ``finish`` leaves. That must be nothing but the data which a cancelled rollback had wanted back."""
         ended = self.session("finish", accept=self.broken)  # a dead cluster is finished on consent only
         found = [] if ended in ("complete", "rolled-back") else [f"finish: {ended}"]
+        history = replay(self.lines)
+        wanted = history.wanted_back.get(history.generation.number)
+        wanted_name = HiddenDirectory.OLD.name_for(generation_tag(RUN, history.generation.number))
         for host in self.world.hosts.values():
-            found += [f"{host.name}: finish left {path}" for path in self._created(host)]
+            left = self._created(host)
+            if wanted and host.name in (*wanted.with_data, *wanted.passed_over):
+                if not host.exists(f"{host.hidden}/{wanted_name}/member/snap/db"):
+                    found.append(f"{host.name}: finish removed the data that was wanted back")
+                left = [path for path in left if wanted_name not in path.split("/")]
+            found += [f"{host.name}: finish left {path}" for path in left]
         return found
 
     def _created(self, host: FakeHost) -> list[str]:
