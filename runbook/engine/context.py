@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass
+from functools import cached_property
 
 from runbook.base.clock import Clock
 from runbook.base.errors import ClosingSentences
@@ -12,7 +13,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.states import HostAnswers
 from runbook.model.transport import RunHosts
 from runbook.runs.journal import Journal
-from runbook.runs.replay import replay_with_effects
+from runbook.runs.live_history import LiveHistory
 from runbook.runs.replicas import HostCopies
 from runbook.runs.run_history import RunHistory
 
@@ -35,7 +36,11 @@ class RunContext:
     @property
     def history(self) -> RunHistory:
         """The run's current state, replayed from the journal."""
-        return replay_with_effects(self.procedure.effects, self.journal.lines)
+        return self._live_history.after(self.journal.lines)
+
+    @cached_property
+    def _live_history(self) -> LiveHistory:
+        return LiveHistory(self.procedure.effects)
 
     def describe_situation(self, answers: HostAnswers | None = None) -> ClosingSentences:
         """Return the closing sentences of an error, from the run's state and the hosts' latest answers."""
