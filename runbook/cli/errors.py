@@ -12,7 +12,7 @@ from typing import Any, NoReturn
 
 import click
 
-from runbook.base import formats, process
+from runbook.base import formats, full_disk, process
 from runbook.base.errors import Interrupted, NextStep, RepeatCommand, RunbookError, UsageError
 from runbook.base.layout import Screen
 from runbook.base.redaction import redact
@@ -33,6 +33,18 @@ def internal_error(error: BaseException) -> RunbookError:
         facts="this command started no step of a run",
         meaning="the journal of each run shows what earlier commands did",
         next=(NextStep("runbook runs", "lists all runs and their states"), "runbook status"),
+    )
+
+
+def full_disk_error(error: OSError) -> UsageError:
+    """Return the error for a write on this machine that has found no space, outside the steps of a run."""
+    message, look = full_disk.describe(error)
+    return UsageError(
+        message,
+        reference="local-disk-full",
+        facts="this command started no step of a run",
+        meaning="runbook needs space on this machine for its journals, plans and downloads",
+        next=(look, RepeatCommand.unchanged("once the disk has free space")),
     )
 
 

@@ -16,11 +16,12 @@ from typing import Any, ClassVar, NoReturn
 import click
 
 from runbook import __version__
-from runbook.base import invocation, manual_pages, process, state_directory, terminal, typed_command
+from runbook.base import full_disk, invocation, manual_pages, process, state_directory, terminal, typed_command
 from runbook.base.errors import Interrupted, RunbookError
 from runbook.cli.errors import (
     exit_with_error,
     exit_with_usage,
+    full_disk_error,
     internal_error,
     interrupted_error,
     unwritable_output_error,
@@ -125,7 +126,7 @@ class _RootGroup(LazyGroup):
         except process.OutputLost as error:
             exit_with_error(unwritable_output_error(error), argv)
         except Exception as error:
-            exit_with_error(internal_error(error), argv)
+            exit_with_error(full_disk_error(error) if full_disk.is_full_disk(error) else internal_error(error), argv)
 
 
 @click.group(

@@ -7,6 +7,7 @@ yield ``runbook.checks.hazard_findings.warn_of_hazard``.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -24,6 +25,8 @@ CRON_JOBS = b"/registry/cronjobs/"
 _ACCESS_KINDS = ("serviceaccounts", "clusterrolebindings", "rolebindings", "secrets", "clusterroles", "roles")
 """Kinds that grant access, in the order in which they are named."""
 _ACCESS_PREFIXES = tuple(f"/registry/{kind}/".encode() for kind in _ACCESS_KINDS)
+_HELM_RECORD = re.compile(rb"/registry/secrets/[^/]+/sh\.helm\.release\.")
+"""Helm stores each release in a Secret, which grants nothing."""
 _SAVE_VOLUMES = "save the volumes' objects (kubectl get pv,pvc -A -o yaml)"
 
 Finder = Callable[[Changes], Sequence[bytes]]
@@ -93,7 +96,7 @@ def _select_access(keys: Sequence[bytes], changes: Changes) -> list[bytes]:
     one.
     """
     returning = {key.removeprefix(NAMESPACES) for key in _select(changes.deleted, NAMESPACES)}
-    access_keys = [key for key in keys if key.startswith(_ACCESS_PREFIXES)]
+    access_keys = [key for key in keys if key.startswith(_ACCESS_PREFIXES) and not _HELM_RECORD.match(key)]
     return sorted(access_keys, key=lambda key: (namespace_of(key) in returning, _ACCESS_KINDS.index(kind_of(key))))
 
 

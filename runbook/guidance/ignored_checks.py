@@ -71,7 +71,7 @@ def advice_to_ignore(findings: Iterable[Finding], command: NextStep) -> tuple[Ne
         return ()
     risks = {finding.reference: finding.if_ignored for finding in blocking}
     sentences = ["only if the check is wrong" if len(risks) == 1 else "only if the checks are wrong"]
-    sentences += [f"If {reference} is right, {risk}" for reference, risk in risks.items()]
+    sentences += [f"If the check {reference} is right, {risk}" for reference, risk in risks.items()]
     return (command.extending({"--ignore-check": list(risks)}, ". ".join(sentences)),)
 
 

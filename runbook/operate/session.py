@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from runbook import __version__
-from runbook.base import debug_log, invocation
+from runbook.base import debug_log, full_disk, invocation
 from runbook.base.clock import RealClock
 from runbook.base.errors import Halted, Interrupted, NextStep, Refused, RepeatCommand, RunbookError, Unverified
 from runbook.base.process import interrupt_on_signals, set_parting_line
@@ -138,7 +138,7 @@ def _report_session(session: Session, procedure: Procedure, progress: ProgressVi
             failure = _interrupted_error(run, journal)
         except Exception as error:
             debug_log.logger().error("internal error", exc_info=True)
-            failure = _internal_error(error, run, journal)
+            failure = _unexpected_error(error, run, journal)
         finally:
             notifier.close(journal)
             journal.listener = lambda _: None
@@ -247,11 +247,16 @@ def _interrupted_error(run: Run, journal: Journal) -> Interrupted:
     )
 
 
-def _internal_error(error: Exception, run: Run, journal: Journal) -> RunbookError:
-    """Return the error for a bug during a run; the journal has the run's state."""
+def _unexpected_error(error: Exception, run: Run, journal: Journal) -> RunbookError:
+    """Return the error for a full disk or a bug during a run; the journal has the run's state."""
+    sentences = next_steps.describe_situation(replay(journal.lines), run.id)
+    if full_disk.is_full_disk(error):
+        message, look = full_disk.describe(error)
+        sentences["next"] = (look, *(step.with_typed_options() for step in sentences["next"]))
+        return Halted(message, reference="local-disk-full", **sentences)
     report = crash_log.write_report(error) or run.path / "debug.log"
     return RunbookError(
         f"internal error: {type(error).__name__}: {redact(str(error))}; details are in {report}",
         reference="internal-error",
-        **next_steps.describe_situation(replay(journal.lines), run.id),
+        **sentences,
     )

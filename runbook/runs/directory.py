@@ -188,8 +188,9 @@ class Run:
                 file.seek(0)
                 raise _run_in_use_error(self.id, _parse_engine_process(file.read()))
             file.truncate(0)
-            file.write(json.dumps({"pid": os.getpid(), "holder": user_at_machine(), "since": now()}))
-            file.flush()
+            holder = {"pid": os.getpid(), "holder": user_at_machine(), "since": now()}
+            with contextlib.suppress(OSError):  # on a full disk, the lock holds without this note
+                os.write(file.fileno(), json.dumps(holder).encode())
             try:
                 yield
             finally:

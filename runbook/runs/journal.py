@@ -22,9 +22,9 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from runbook.base import files, formats
+from runbook.base import files, formats, typed_command
 from runbook.base.clock import SteadyTime
-from runbook.base.errors import Halted, NextStep, UsageError
+from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.files import flush_to_disk, sync, write_all
 from runbook.base.redaction import redact
 from runbook.base.text import rfc3339
@@ -462,6 +462,9 @@ class Journal:
         )
 
     def _unwritable_error(self, error: OSError) -> Halted:
+        # A `resume` would go forward, although the user has asked for a rollback that the journal does not show yet.
+        is_repeatable = typed_command.current().verb in ("resume", "rollback", "finish", "adopt")
+        again = RepeatCommand.unchanged() if is_repeatable else f"runbook resume {self.path.parent.name}"
         return Halted(
             f"{self.path}: the journal cannot be written: {error.strerror}; free some space, or repair the disk",
             reference="journal-unwritable",
@@ -469,7 +472,7 @@ class Journal:
             meaning="runbook stops, because a run without a journal cannot be resumed",
             next=(
                 f"df -h {shlex.quote(str(self.path.parent))}",
-                NextStep(f"runbook resume {self.path.parent.name}", "once the disk has free space"),
+                NextStep(again, "once the disk has free space"),
             ),
         )
 

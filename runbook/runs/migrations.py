@@ -53,8 +53,13 @@ def read_reason(header: Mapping[str, Any], line: Mapping[str, Any]) -> str:
 
 
 def read_loss_count(line: Mapping[str, Any], present_members: Iterable[str]) -> LossCount:
-    """Return the count in a line ``loss`` or ``discarded``. Up to 0.9.0, it did not name the hosts that it compared."""
+    """Return the count in a line ``loss`` or ``discarded``.
+
+    Up to 0.9.0, it did not name the hosts that it compared. Up to 0.10.0, its details repeated the hazards.
+    """
     count = LossCount.from_stored(line)
+    repetitions = tuple(f"hazard {hazard_id}: " for hazard_id in count.hazards)
+    count = replace(count, details=tuple(detail for detail in count.details if not detail.startswith(repetitions)))
     if COMPARED_HOSTS not in line and isinstance(count.amount, Counted):
         return replace(count, compared_hosts=tuple(present_members))
     return count

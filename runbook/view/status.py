@@ -32,7 +32,7 @@ from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
 from runbook.view.notify.undelivered import describe_undelivered, list_undelivered
 from runbook.view.preview.follow_up import describe_task
 from runbook.view.progress import sentences
-from runbook.view.report import aftercare, data_loss, loss_text
+from runbook.view.report import aftercare, data_loss, edit_tasks, loss_text
 
 DAY = 86400
 LONGEST_LABEL = 10
@@ -220,7 +220,7 @@ def _format_details(document: Mapping[str, Any], rows: Sequence[tuple[str, str]]
     )
     width = 2 + min(LABEL_WIDTH, max(len(label) for label, _ in [*shown, *warnings]))
     lines = [line for label, text in shown for line in screen.labelled(f"{label} ", text, width)]
-    for number, task in enumerate(document["follow_up"], 1):
+    for number, task in enumerate(edit_tasks.shorten_for_screen(document["follow_up"], document["run"]), 1):
         task_lines = screen.labelled("to do" if number == 1 else "", f"{number}. {describe_task(task)}", width)
         lines += map(without_backticks, task_lines)
         lines += screen.commands([NextStep(task["command"])], " " * (width + 3))

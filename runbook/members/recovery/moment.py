@@ -138,7 +138,7 @@ def _find_revision_before_time(window: RevisionWindow, until: str, report: Recov
 
     A shipped log goes on after its last Lease renewal, and its base may have a renewal from after the base's own date.
     """
-    precision = f"the last revision that is known to be from before {until}"
+    precision = f"the last one that was certainly written before {until}"
     time = int(parse_time(until).timestamp())
     if window.shipped.trusts_base_date and time == window.shipped.clock[0][1]:
         saw = f"the snapshot was begun at {until}, so it may have writes from just after that moment"

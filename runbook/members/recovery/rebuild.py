@@ -168,7 +168,7 @@ def _note_moment(
 ) -> None:
     revision = report.revision
     before, after = window.times_around(revision)
-    when = f"; the next known time in the log is {after}" if after else ""
+    when = f"; the log's next timestamp is {after}" if after and after != recovery.until else ""
     report.add_note(
         "moment", f"restores revision {revision}: {precision}{when}", revision=revision, times=[before, after]
     )

@@ -20,12 +20,10 @@ from runbook.base.files import replace_file
 from runbook.base.text import duration, listed
 from runbook.comparison.changes import Changes
 from runbook.comparison.count import COMPARED_HOSTS, LOSS_LIST_NAME, SALVAGED, WITH_SERVED, name_loss_list
-from runbook.comparison.hazards import HAZARDS
 from runbook.comparison.summary import (
     count_and_name,
     describe_by_kind,
     first_names,
-    format_names,
     has_lost_writes,
     select_counts,
     summarize,
@@ -137,11 +135,7 @@ def _describe_uncounted(loss: at_the_stop.LossAtStop, summary: Mapping[str, Any]
 def _describe_changes(summary: Mapping[str, Any]) -> list[str]:
     if not (counts := describe_by_kind(summary)):
         return []
-    lines = [f"changes that were undone: {counts}", f"the first names: {first_names(summary)}"]
-    for hazard_id, objects in summary["named"].items():  # the report outlasts the tasks, which end with `finish`
-        if HAZARDS[hazard_id].task:
-            lines.append(f"hazard {hazard_id}: {format_names(objects)}")
-    return lines
+    return [f"changes that were undone: {counts}", f"the first names: {first_names(summary)}"]
 
 
 def _open_set_aside_disk(target: Target) -> HostDisk:

@@ -11,8 +11,9 @@ from runbook.base.state_directory import state_path
 from runbook.comparison.amount import Counted, PartlyCounted, Uncounted, add_gaps, describe_gap, objects_found
 from runbook.comparison.changes import VERBS
 from runbook.comparison.count import CountedObjects, LossCount, OtherCluster, name_loss_list, parse_newer_copies
-from runbook.comparison.hazards import ACCESS_BACK, ACCESS_CHANGED, JOBS_RUN_AGAIN, parse_hazards
+from runbook.comparison.hazards import ACCESS_BACK, ACCESS_CHANGED, HAZARDS, JOBS_RUN_AGAIN, parse_hazards
 from runbook.comparison.protection.remaining import apply_edits
+from runbook.comparison.summary import MAX_NAMES
 from runbook.guidance import stakes
 from runbook.guidance.before_the_run import hosts_with_other_data
 from runbook.guidance.outage import may_have_second_cluster
@@ -190,6 +191,8 @@ def find_run_loss(history: RunHistory) -> RunLoss:
     if restore.edits != NO_EDITS or restore.has_begun_to_replace_data:
         hazards = apply_edits(hazards, restore.edits, restore.failed_transactions, is_corrected=not final)
     notes = [result.saw for result in newest if not final or _adds_to_final_count(result)]
+    if final:  # otherwise, the findings of the checks name the hazards
+        notes = [*_describe_hazards(hazards), *notes]
     found = objects_found(amount)
     has_writes = bool(found and (found.created or found.changed))
     what = _classify_loss(history)
@@ -287,13 +290,23 @@ def _list_uncounted_writes(history: RunHistory, copies: Sequence[NewerCopy], *, 
 def _count_of_rollback(history: RunHistory) -> LossCount | None:
     count = history.set_aside_writes
     if history.generation.is_rollback and count and not isinstance(count.amount, Uncounted):
-        return correct_for_edits(count, history)
+        count = correct_for_edits(count, history)
+        return replace(count, details=(*count.details, *_describe_hazards(count.hazards)))
     return None
 
 
 def correct_for_edits(count: LossCount, history: RunHistory) -> LossCount:
     """Return a count of the newest generation, with the hazards that remain after that generation's edits."""
     return replace(count, hazards=apply_edits(count.hazards, history.edits, history.failed_transactions))
+
+
+def _describe_hazards(found: Mapping[str, CountedObjects]) -> list[str]:
+    """Name the objects of each hazard that has a task. The report outlasts the tasks, which end with `finish`."""
+    return [
+        f"{hazard.label}: {hazard.row.format(found[hazard.id].format_names(MAX_NAMES))}"
+        for hazard in reversed(HAZARDS.values())
+        if hazard.task and hazard.id in found and found[hazard.id].count
+    ]
 
 
 def _has_uncounted_return(history: RunHistory) -> bool:

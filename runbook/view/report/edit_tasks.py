@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
@@ -19,6 +20,11 @@ RUN_CUT_OFF = "run-cut-off"
 """The IDs of the tasks."""
 MAX_ON_SCREEN = 5
 """Edits that a screen shows with their tasks. Nearly every CronJob of a cluster has one."""
+_SUMMARIES = {
+    AFTER_EDIT: "read the tasks for {} in the report",
+    AFTER_FAILURE: "at once, do the tasks in the report for {} that runbook could not write",
+    RUN_CUT_OFF: "do the tasks in the report for {} of Jobs that were cut off",
+}
 
 
 def _split_edits(history: RunHistory) -> tuple[list[Edit], list[Edit]]:
@@ -67,13 +73,19 @@ def list_optional_tasks(history: RunHistory, api_host: Target | None) -> list[di
 
 
 def shorten_for_screen(tasks: Sequence[dict[str, str]], run_id: str) -> list[dict[str, str]]:
-    """Return all tasks of a run, with one task in place of those for the edits that a screen does not show."""
-    further = [index for index, task in enumerate(tasks) if task.get("id") == AFTER_EDIT][MAX_ON_SCREEN:]
-    if not further:
-        return list(tasks)
-    why = f"read the tasks for {plural(len(further), 'more edit')} in the report"
-    summary = {"why": why, "on": "", "command": f"runbook report {run_id}", "when": ""}
-    return [*tasks[: further[0]], summary, *tasks[further[-1] + 1 :]]
+    """Return the first tasks of each kind for edits, with one task in place of the others, and all further tasks."""
+    totals = Counter(task.get("id") for task in tasks)
+    seen: Counter[str] = Counter()
+    shown = []
+    for task in tasks:
+        kind = task.get("id", "")
+        seen[kind] += 1
+        if kind not in _SUMMARIES or seen[kind] <= MAX_ON_SCREEN:
+            shown.append(task)
+        elif seen[kind] == MAX_ON_SCREEN + 1:
+            why = _SUMMARIES[kind].format(plural(totals[kind] - MAX_ON_SCREEN, "more edit"))
+            shown.append({"why": why, "on": "", "command": f"runbook report {run_id}", "when": ""})
+    return shown
 
 
 def _place_task(task_id: str, task: Task, api_host: Target | None) -> dict[str, str]:

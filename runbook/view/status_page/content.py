@@ -30,6 +30,7 @@ from runbook.view.preview.follow_up import describe_task
 from runbook.view.progress.rows import Mark, StepRow
 from runbook.view.progress.tracker import Tracker
 from runbook.view.report import aftercare, data_loss, document, html, loss_text
+from runbook.view.report.edit_tasks import shorten_for_screen
 from runbook.view.status import describe_silent_hosts
 
 Item = tuple[str, ...]
@@ -254,7 +255,7 @@ def _next_items(history: RunHistory, engine: EngineProcess | None, report: Mappi
         return
     for line in history.manual_instructions:
         yield "", line, "by hand"
-    for task in report["follow_up"]:
+    for task in shorten_for_screen(report["follow_up"], history.run_id):
         yield "", task["command"], _prose(describe_task(task))
     for step in run_commands.advice_for_run(history, history.run_id):
         if isinstance(step.command, Prose):
