@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shlex
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -18,6 +17,7 @@ from urllib.parse import quote
 
 from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, choose_identity_file, read_identities
 from runbook.base.errors import NextStep, Refused, RepeatCommand, UsageError
+from runbook.base.pasting import format_command
 from runbook.base.redaction.typed import mask_input
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.model.backup_plan import Backup
@@ -111,7 +111,7 @@ def open_store_argument(argument: str, tell: Tell, endpoint: str = "", region: s
         argument = Path(argument).resolve().as_uri()
     if "://" not in argument:
         backup = load_backup_plan(Path(argument), tell)
-        with translate_errors([f"runbook validate {shlex.quote(argument)}"]):
+        with translate_errors([format_command(t"runbook validate {argument}")]):
             return StoreArgument(argument, backup.store, open_store(backup.store, backup.hosts, tell), backup)
     fault = check_store_url(argument)
     if argument.startswith("host://"):
@@ -145,10 +145,10 @@ def open_listed_store(argument: str, tell: Tell, endpoint: str = "", region: str
             reference="source-without-store",
             facts="nothing was changed",
             meaning="give a backup plan, the URL of a store, or a restore plan with a source such as STORE?latest",
-            next=(NextStep(f"runbook preview {shlex.quote(argument)} --check", "checks this plan's source"),),
+            next=(NextStep(format_command(t"runbook preview {argument} --check"), "checks this plan's source"),),
         )
     location = replace(planned, endpoint=endpoint or planned.endpoint, region=region or planned.region)
-    with translate_errors([f"runbook validate {shlex.quote(argument)}"]):
+    with translate_errors([format_command(t"runbook validate {argument}")]):
         return StoreArgument(argument, location, open_store(location, plan, tell), restore=plan)
 
 
@@ -232,7 +232,7 @@ def load_identities(file: Path | None) -> list[Any]:
             reference="identity-unreadable",
             facts="nothing was changed",
             meaning="encrypted snapshots cannot be decrypted without a private key",
-            next=(f"ls -l {shlex.quote(str(path))}",),
+            next=(format_command(t"ls -l {path}"),),
         ) from error
 
 
@@ -256,4 +256,4 @@ def plan_needed_error(argument: str, command: str) -> UsageError:
 
 def snapshot_command(command: str, argument: str) -> str:
     """Return a ``runbook snapshot`` command for this plan or store."""
-    return f"runbook snapshot {command} {shlex.quote(argument)}"
+    return format_command(t"runbook snapshot {command} {argument}")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import secrets
-import shlex
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import IO
@@ -14,6 +13,7 @@ from runbook.backup.arguments import SnapshotRequest, Tell
 from runbook.backup.verify import VerifiedSnapshot, marking_if_damaged, parse_argument, select, translating_errors_for
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.files import flush_to_disk, sync_name
+from runbook.base.pasting import format_command
 from runbook.base.text import size
 from runbook.model.snapshot_url import PACKED_SUFFIXES
 from runbook.sources.download import backup_of
@@ -120,5 +120,5 @@ def require_free(file: Path) -> None:
             reference="file-exists",
             facts="nothing was changed",
             meaning="files are never overwritten",
-            next=(NextStep(f"ls -l {shlex.quote(str(file))}", "then choose another file with -o"),),
+            next=(NextStep(format_command(t"ls -l {file}"), "then choose another file with -o"),),
         )

@@ -6,7 +6,6 @@ All hosts are asked in parallel, and every unusable one is reported. Nothing is 
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -18,6 +17,7 @@ from runbook.backup.etcd_tools import upload_names
 from runbook.backup.unfinished_run import Ask, lock_question, locked_error, parse_holder, require_no_outage
 from runbook.base import untrusted
 from runbook.base.errors import HostLocked, Refused, RepeatCommand
+from runbook.base.pasting import format_command
 from runbook.checks.preflight import client_access, etcd_tools, workspace
 from runbook.cluster import etcd, kubeadm_certificates, tools
 from runbook.cluster.etcd import EndpointStatus
@@ -422,4 +422,4 @@ def _several_clusters_error(backup: Backup, candidates: Sequence[_HostReport]) -
 
 def snapshot_command(command: str, backup: Backup) -> str:
     """Return a ``runbook snapshot`` command for this plan."""
-    return f"runbook snapshot {command} {shlex.quote(str(backup.file))}"
+    return format_command(t"runbook snapshot {command} {backup.file}")

@@ -6,6 +6,7 @@ import shlex
 from dataclasses import dataclass
 
 from runbook.base.errors import NextStep, Refused, UsageError
+from runbook.base.pasting import format_command
 from runbook.base.sshsig import Key, load_key, public_text
 from runbook.model.backup_plan import Backup
 from runbook.model.snapshot_url import accepting_unsigned
@@ -30,7 +31,7 @@ def load_key_for_log(backup: Backup) -> Key | None:
     signing = Signing.from_plan(backup)
     if not signing.trouble:
         return signing.key
-    save = f"runbook snapshot save {shlex.quote(str(backup.file))}"
+    save = format_command(t"runbook snapshot save {backup.file}")
     raise UsageError(
         signing.trouble,
         reference="signing-key-invalid",

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import Any
@@ -11,6 +10,7 @@ from runbook.backup.arguments import StoreArgument, snapshot_command
 from runbook.backup.recovery_window import Period, RecoveryWindow
 from runbook.base import formats
 from runbook.base.errors import NextStep, Refused
+from runbook.base.pasting import format_command
 from runbook.base.text import duration, format_timestamp, rfc3339, utc
 from runbook.members.followed.restoring import FIRST_MOMENT_DELAY
 from runbook.stores.fork_records import fork_document
@@ -176,7 +176,7 @@ def find_refusal(
     if not drill:
         return None
     counted = drill["earlier"] if drill.get("could_not_run") else drill
-    again = NextStep(f"runbook drill {shlex.quote(plan)}", "repeats the drill, and shows the cause if it fails")
+    again = NextStep(format_command(t"runbook drill {plan}"), "repeats the drill, and shows the cause if it fails")
     interval = drill.get("due_every_seconds")
     return _refuse_after_drill(counted, again) or _refuse_if_overdue(counted, interval, again, now)
 

@@ -6,7 +6,6 @@ import contextlib
 import functools
 import getpass
 import os
-import shlex
 import sys
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -17,6 +16,7 @@ lazy from cryptography.exceptions import UnsupportedAlgorithm
 lazy from cryptography.hazmat.primitives import serialization as forms
 
 from runbook.base.files import decode_text
+from runbook.base.pasting import format_command
 from runbook.base.redaction.typed import mask_input
 
 IDENTITY_VARIABLE = "RUNBOOK_AGE_IDENTITY"
@@ -59,7 +59,7 @@ def public_key_of(path: Path) -> str:
 def _parse_identities(path: Path, data: bytes) -> tuple[Any, ...]:
     if data.lstrip().startswith(_ENCRYPTED):
         try:
-            data = pyrage.passphrase.decrypt(data, _ask_passphrase(path, f"age -d -o COPY {shlex.quote(str(path))}"))
+            data = pyrage.passphrase.decrypt(data, _ask_passphrase(path, format_command(t"age -d -o COPY {path}")))
         except pyrage.DecryptError:
             raise NoKey(f"{path} cannot be decrypted with this passphrase") from None
     lines = [line.strip() for line in decode_text(data, "replace").splitlines()]
@@ -90,7 +90,7 @@ def _remove_passphrase(path: Path, data: bytes) -> bytes:
     try:
         load(data, None)
     except TypeError:  # it has a passphrase
-        secret = _ask_passphrase(path, f"cp -p {shlex.quote(str(path))} COPY && ssh-keygen -p -N '' -f COPY")
+        secret = _ask_passphrase(path, format_command(t"cp -p {path} COPY && ssh-keygen -p -N '' -f COPY"))
         try:
             key = load(data, secret.encode())
         except ValueError, TypeError, UnsupportedAlgorithm:

@@ -7,8 +7,7 @@ halted part-way, 6 another run has locked a host, 7 restored but not verified, 8
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Self, TypedDict
 
 from runbook.base import invocation, typed_command
@@ -83,15 +82,6 @@ class RepeatCommand(NextStep):
     def with_verb(cls, verb: str, changes: Changes = frozendict(), note: str = "") -> NextStep:
         """Return another verb's command. It keeps each typed option and argument that this verb takes too."""
         return cls(str(typed_command.current().with_verb(verb, changes)), note)
-
-
-def command(words: Sequence[str], options: Mapping[str, str]) -> str:
-    """Quote a command to type: its words, and each option that has a value."""
-    arguments = list(words)
-    for option, value in options.items():
-        if value:
-            arguments += [option, value]
-    return shlex.join(arguments)
 
 
 def format_closing(facts: str, meaning: str, next: Sequence[NextStep], screen: Screen | None = None) -> list[str]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import shlex
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -15,6 +14,7 @@ import click
 from runbook.base import formats, full_disk, process
 from runbook.base.errors import Interrupted, NextStep, RepeatCommand, RunbookError, UsageError
 from runbook.base.layout import Screen
+from runbook.base.pasting import format_command
 from runbook.base.redaction import redact
 from runbook.base.suggestions import may_contradict
 from runbook.base.text import as_json, visible
@@ -151,6 +151,6 @@ def _next_step_for_plan(file: str) -> NextStep:
     """Return the next command for a plan file with errors. If the file is missing, list the nearest directory."""
     path = Path(file).absolute()
     if path.exists():
-        return NextStep(f"runbook validate {shlex.quote(file)}", "after correcting the plan")
+        return NextStep(format_command(t"runbook validate {file}"), "after correcting the plan")
     nearest_directory = next(parent for parent in path.parents if parent.is_dir())
-    return NextStep(f"ls -l {shlex.quote(str(nearest_directory))}", "find the right path of the plan")
+    return NextStep(format_command(t"ls -l {nearest_directory}"), "find the right path of the plan")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -15,6 +14,7 @@ from runbook.backup.arguments import load_backup_plan
 from runbook.backup.signing import list_signers
 from runbook.base import invocation
 from runbook.base.errors import NextStep, RepeatCommand, UsageError, format_closing
+from runbook.base.pasting import format_command
 from runbook.base.text import as_json, plural, visible
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import missing_host_error, with_host_options
@@ -313,7 +313,7 @@ def _init_drill_plan(
         document = {"plan": yaml.safe_load(text), "text": text, "file": out and str(out), "warnings": []}
         click.echo(as_json({**document, "exit_code": 0}, 2))
     elif out:
-        step = NextStep(shlex.join(["runbook", "drill", str(out)]), "after checking metadata.name and the targets")
+        step = NextStep(format_command(t"runbook drill {out}"), "after checking metadata.name and the targets")
         click.echo(visible("\n".join([f"{out}: a drill plan", *format_closing("", "", [step])])))
     else:
         click.echo(text, nl=False)

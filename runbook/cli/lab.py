@@ -10,6 +10,7 @@ from typing import Any
 
 import click
 
+from runbook.base.pasting import format_command
 from runbook.base.text import plural
 from runbook.lab.errors import LabError
 from runbook.lab.handle import WAL_DIR
@@ -107,7 +108,7 @@ def up(context: click.Context, /, wal_dir: bool, units: str | None, output: str,
     new_lab = Lab.up(context.obj, wal_dir=WAL_DIR if wal_dir else "", units=units or "", **shape)
     status = new_lab.status()
     hosts = "\n".join(f"  {host['name']}  {host['alias']}  {host['ip']}" for host in status["hosts"])
-    ssh = f"ssh -F {new_lab.ssh_config} m1"
+    ssh = format_command(t"ssh -F {new_lab.ssh_config} m1")
     text = f"lab {new_lab.name} is up:\n{hosts}\nidentity:    {new_lab.identity}\nknown hosts: {new_lab.known_hosts}\n"
     show(status, f"{text}try:         runbook lab --name {new_lab.name} exec operator -- {ssh}", output)
 

@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import shlex
-from dataclasses import replace
+from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
 import click
 
-from runbook.base.errors import NextStep, format_closing
+from runbook.base.errors import NextStep, NotFound, RepeatCommand, format_closing
+from runbook.base.pasting import format_command
 from runbook.cli.login_options import with_host_options
 from runbook.cli.result import show
 from runbook.discovery import output_file
-from runbook.discovery.init import InitRequest
 from runbook.model.repairs import Undelete
 from runbook.runs.directory import state_dir
 
@@ -38,20 +37,13 @@ OUT = click.option("-o", "out", type=_FILE, help="Write the plan to this file, a
 FORCE = click.option("--force", is_flag=True, help="With -o: overwrite an existing file.")
 
 
-def format_options(entry: Undelete) -> list[str]:
-    """Return the options that give an entry its keys, its store's address, and ``partial``."""
-    values = {
-        "--encryption-config": entry.encryption_config,
-        "--endpoint": entry.store_endpoint,
-        "--region": entry.store_region,
-    }
-    options = [f"{option}={value}" for option, value in values.items() if value]
-    return [*options, "--partial"] if entry.partial else options
-
-
-def format_retry_command(request: InitRequest, file: Path | None) -> str:
-    """Return the same command, with ``-o`` for this file, or without ``-o``."""
-    return replace(request, out=file).command_line().removesuffix(" --force")
+def suggest_nearest_name(error: NotFound, entries: Sequence[Undelete]) -> NextStep | None:
+    """Return the command with the name that the user may have meant; None if there is none."""
+    targets = [entry.target for entry in entries]
+    if not (error.nearest and error.wanted in targets):
+        return None
+    names = [error.nearest[0] if target == error.wanted else target for target in targets]
+    return RepeatCommand.changing({"NAMES": names, "--namespace": None}, "if you meant this name")
 
 
 def choose_plan_path(verb: str) -> Path:
@@ -64,6 +56,6 @@ def choose_plan_path(verb: str) -> Path:
 
 def show_written_plan(file: Path, note: str, output: str) -> None:
     """Print the result of ``-o``. ``note`` is for the command that runs the plan."""
-    run_step = NextStep(f"runbook run {shlex.quote(str(file))}", note)
+    run_step = NextStep(format_command(t"runbook run {file}"), note)
     document = {"plan": str(file), "next": [run_step.command], "next_notes": [note]}
     show(document, "\n".join([f"Wrote {file}. Nothing was changed.", *format_closing("", "", (run_step,))]), output)

@@ -14,11 +14,11 @@ import click
 
 from runbook.base import process
 from runbook.base.background import run_in_thread
-from runbook.base.errors import NextStep, NoSuchState, NotFound, UsageError
+from runbook.base.errors import NextStep, NoSuchState, NotFound, RepeatCommand, UsageError
 from runbook.cli import object_plans
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import missing_host_error
-from runbook.cli.object_plans import choose_plan_path, format_retry_command
+from runbook.cli.object_plans import choose_plan_path
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
 from runbook.cli.run import run_plan
 from runbook.cli.team_plan import with_team_plan
@@ -134,13 +134,7 @@ def revert(
         partial=partial,
     )
     entries = [replace(template, target=target) for target in _parse_targets(names, namespace)]
-    moments = {"--to": to, "--through": through, "--run": run_id}
-    arguments = (
-        *(entry.target for entry in entries if not entry.selects_everything),
-        *(word for option, value in moments.items() if value for word in (option, value)),
-        *object_plans.format_options(template),
-    )
-    request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="revert", arguments=arguments)
+    request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="revert")
     if plan:
         request = with_team_plan(request, plan, login_options)
     output_file.require_writable(out, force)
@@ -158,7 +152,8 @@ def revert(
         try:
             search.try_each(sources, use, reversion.suggest_source(has_moment=bool(to)))
         except NotFound as error:
-            error.next = (reversion.suggest_name(error),)
+            nearest = object_plans.suggest_nearest_name(error, entries)
+            error.next = (nearest or RepeatCommand.changing({}, "after correcting the name"),)
             raise
 
 
@@ -233,18 +228,7 @@ class _Reversion:
     def suggest_source(self, *, has_moment: bool) -> NextStep:
         """Return the next step if no source has the state. It keeps the moments, so that it selects no more."""
         if has_moment and not self.request.snapshot:
-            command = format_retry_command(replace(self.request, snapshot="URL"), self.request.out)
-            return NextStep(command, "replace URL with a backup from before the moment in --to")
-        return NextStep(self._retry_command, "after correcting the moments or the source")
-
-    def suggest_name(self, error: NotFound) -> NextStep:
-        """Return the command with the nearest name. A guess never gets ``--yes``."""
-        request = self.request
-        if error.nearest and error.wanted in request.arguments:
-            arguments = tuple(error.nearest[0] if word == error.wanted else word for word in request.arguments)
-            return NextStep(replace(request, arguments=arguments).command_line(), "if you meant this name")
-        return NextStep(self._retry_command, "after correcting the name")
-
-    @property
-    def _retry_command(self) -> str:
-        return format_retry_command(self.request, None)
+            return RepeatCommand.changing(
+                {"--snapshot": "URL"}, "replace URL with a backup from before the moment in --to"
+            )
+        return RepeatCommand.changing({}, "after correcting the moments or the source")

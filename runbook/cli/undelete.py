@@ -13,12 +13,12 @@ import click
 
 from runbook.base import process
 from runbook.base.background import run_in_thread
-from runbook.base.errors import NextStep, NotFound, Refused, UsageError
+from runbook.base.errors import NextStep, NotFound, Refused, RepeatCommand, UsageError
 from runbook.base.text import listed, visible
 from runbook.cli import object_plans
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import missing_host_error
-from runbook.cli.object_plans import choose_plan_path, format_retry_command
+from runbook.cli.object_plans import choose_plan_path
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
 from runbook.cli.run import run_plan
 from runbook.cli.team_plan import with_team_plan
@@ -97,8 +97,7 @@ def undelete(
         partial=partial,
     )
     entries = _build_entries(names, namespace, template)
-    arguments = (*(entry.target for entry in entries), *object_plans.format_options(template))
-    request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="undelete", arguments=arguments)
+    request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="undelete")
     if plan:
         request = with_team_plan(request, plan, login_options)
     output_file.require_writable(out, force)
@@ -134,7 +133,7 @@ class _Undeletion:
         except NotFound as error:
             sources = self._search_backups(entries, error) if self._may_search(error) else {}
             if not sources or sources.keys() != set(error.forgotten):
-                error.next = tuple(self._suggest_corrections(error))
+                error.next = tuple(self._suggest_corrections(error, entries))
                 raise
             for target, source in sources.items():
                 click.echo(visible(f"{target} is taken from {source}"), err=True)
@@ -197,7 +196,7 @@ class _Undeletion:
                 facts="nothing was changed",
                 meaning="the backups that could not be read may have the newest state, so no other backup was taken",
                 next=(
-                    NextStep(format_retry_command(self.request, None), "after fixing the problem"),
+                    RepeatCommand.unchanged("after fixing the problem"),
                     *(self._step_with(place) for place in (*replaced[:1], *on_hosts[:1])),
                 ),
             ) from trouble
@@ -205,25 +204,24 @@ class _Undeletion:
             error.message += f"; {listed(missing)} was not found in the backups that were searched either"
         return sources
 
-    def _suggest_corrections(self, error: NotFound) -> Iterator[NextStep]:
+    def _suggest_corrections(self, error: NotFound, entries: Sequence[Undelete]) -> Iterator[NextStep]:
         """Yield the command with the nearest name, and with another source. A guess never gets ``--yes``."""
         request = self.request
         if error.instead:
             yield error.instead
-        elif error.nearest and error.wanted in request.arguments:
-            arguments = tuple(error.nearest[0] if word == error.wanted else word for word in request.arguments)
-            yield NextStep(replace(request, arguments=arguments).command_line(), "if you meant this name")
+        elif nearest := object_plans.suggest_nearest_name(error, entries):
+            yield nearest
         if self._backups and not request.snapshot and not self._may_search(error):
             yield self._step_with(self._backups[0])
         else:
-            yield NextStep(
-                replace(request, snapshot="URL").command_line(),
+            yield RepeatCommand.changing(
+                {"--snapshot": "URL"},
                 "if the name is right: replace URL with a backup that has the object",
             )
 
     def _step_with(self, place: BackupPlace) -> NextStep:
         note = "if the name is right: looks for the object in this backup"
-        return NextStep(replace(self.request, snapshot=place.newest).command_line(), note)
+        return RepeatCommand.changing({"--snapshot": place.newest}, note)
 
 
 def _build_entries(names: tuple[str, ...], namespace: str, template: Undelete) -> list[Undelete]:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import json
 import re
-import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 
+from runbook.base.pasting import format_command
 from runbook.base.untrusted import Untrusted
 
 KINDS = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
@@ -79,4 +79,4 @@ def format_policy_patch(
         patch["metadata"] = {"annotations": annotations}
     kind, _, name = configuration.partition("/")
     text = json.dumps(patch, separators=(",", ":"))
-    return shlex.join(["kubectl", "patch", kind, name, "-p", text, "--kubeconfig", kubeconfig])
+    return format_command(t"kubectl patch {kind} {name} -p {text} --kubeconfig {kubeconfig}")

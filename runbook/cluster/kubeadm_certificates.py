@@ -7,6 +7,7 @@ import shlex
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
+from runbook.base.pasting import format_command
 from runbook.base.shell import load
 from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Node, Paths, Plan
@@ -98,7 +99,7 @@ def advise_reissue(node: Node, path: str) -> str:
         "echo extendedKeyUsage=serverAuth,clientAuth >> new.ext",
         f"openssl req -new -key {stem}.key -subj /CN={name} | openssl x509 -req -CA {ca}.crt -CAkey {ca}.key "
         "-CAcreateserial -days 365 -extfile new.ext -out new.crt",
-        f"mv -b new.crt {shlex.quote(file)}",
+        format_command(t"mv -b new.crt {file}"),
     )
     where = f"as root on {node.name}, with etcd's ca.key there"
     return f"issue it anew, because a renewal keeps its names; {where}: {' && '.join(commands)}"

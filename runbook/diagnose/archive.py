@@ -6,7 +6,6 @@ import contextlib
 import io
 import os
 import secrets
-import shlex
 import tarfile
 import time
 from pathlib import Path
@@ -17,6 +16,7 @@ import zstandard
 
 from runbook.base.errors import NextStep, RunbookError, UsageError
 from runbook.base.files import flush_to_disk
+from runbook.base.pasting import format_command
 
 COMPRESSION_LEVEL = 9
 """zstd's level, of 22: logs shrink to a tenth, at more than 50 MB/s."""
@@ -102,7 +102,7 @@ def require_new_path(path: Path) -> None:
             reference="file-exists",
             facts="nothing was written, and no host was changed",
             meaning="`runbook diagnose` does not overwrite files",
-            next=(f"ls -l {shlex.quote(str(path))}", NextStep("runbook diagnose -o FILE", "with another file name")),
+            next=(format_command(t"ls -l {path}"), NextStep("runbook diagnose -o FILE", "with another file name")),
         )
 
 
@@ -113,7 +113,7 @@ def _create_error(path: Path, error: OSError) -> UsageError:
         facts="no host was asked, and nothing was written",
         meaning="runbook must be able to write to the directory of the archive",
         next=(
-            f"ls -ld {shlex.quote(str(path.parent))}",
+            format_command(t"ls -ld {path.parent}"),
             NextStep("runbook diagnose -o FILE", "in a directory that you can write to"),
         ),
     )
@@ -126,7 +126,7 @@ def _write_error(path: Path, error: OSError) -> RunbookError:
         facts="the incomplete archive was removed, and no host was changed",
         meaning="an archive needs a few MB, mostly for logs",
         next=(
-            f"df -h {shlex.quote(str(path.parent))}",
+            format_command(t"df -h {path.parent}"),
             NextStep("runbook diagnose -o FILE", "on a disk with free space"),
         ),
     )

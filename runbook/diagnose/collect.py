@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base.background import ends_within, run_in_thread
-from runbook.base.errors import NextStep, Refused, RunbookError
+from runbook.base.errors import NextStep, Refused, RepeatCommand, RunbookError
 from runbook.base.redaction import masked
 from runbook.base.text import duration, plural
 from runbook.base.waits import WAITS
@@ -189,9 +189,7 @@ def _no_host_error(subject: Subject, contents: ArchiveContents) -> Refused:
         meaning="an archive would contain nothing but the plan",
         next=(
             NextStep("runbook runs", "list the runs on this machine"),
-            NextStep(
-                f"runbook diagnose {plan}", "on the machine that started the restore, or when a host answers again"
-            ),
+            RepeatCommand.unchanged("on the machine that started the restore, or when a host answers again"),
         ),
     )
 

@@ -11,7 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from runbook.base import age_keys
-from runbook.base.errors import NextStep, Refused, RepeatCommand, UsageError, command
+from runbook.base.errors import NextStep, Refused, RepeatCommand, UsageError
+from runbook.base.pasting import format_command
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.cluster.kubernetes import KubeNode
@@ -113,7 +114,7 @@ def read_backup(url: str, cluster: str = "") -> LostCluster:
             note = "FILE has the private key of one of the backup's recipients"
             steps.insert(0, NextStep(f"export {age_keys.IDENTITY_VARIABLE}=FILE", note))
         if isinstance(error, NoKeys):
-            extract = command(["runbook", "snapshot", "extract", url], {"-n": "NAMESPACE", "-o": "objects.yaml"})
+            extract = format_command(t"runbook snapshot extract {url} -n NAMESPACE -o objects.yaml")
             steps.append(NextStep(extract, "needs no CA: writes a namespace's objects, for any other cluster"))
         raise _unavailable_error(f"--snapshot {url}: {getattr(error, 'message', error)}", steps) from error
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 import subprocess
 from pathlib import Path
+
+from runbook.base.pasting import format_command
 
 _GIT_TIMEOUT = 20.0
 _SPECIAL_IN_PATTERNS = re.compile(rb"[\\*?\[ ]")
@@ -22,7 +23,7 @@ def keep_out_of_git(key: Path, if_committed: str) -> list[str]:
     if not _is_ignored(key, ignore_file):
         warnings.append(_add_to_ignore_file(key, ignore_file))
     is_tracked = _ask_git(key, "--literal-pathspecs", "ls-files", "--error-unmatch")
-    untrack = shlex.join(["git", "-C", str(key.parent), "--literal-pathspecs", "rm", "--cached", "--", key.name])
+    untrack = format_command(t"git -C {key.parent} --literal-pathspecs rm --cached -- {key.name}")
     if is_tracked:
         warnings.append(f"Git already has the private key {key}: type `{untrack}`; {if_committed}")
     elif is_tracked is None and key.exists():

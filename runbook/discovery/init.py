@@ -17,7 +17,7 @@ import yaml
 from runbook import __version__
 from runbook.base import typed_command
 from runbook.base.background import run_in_thread
-from runbook.base.errors import NextStep, Refused, RepeatCommand, RunbookError, UsageError, command
+from runbook.base.errors import NextStep, Refused, RepeatCommand, RunbookError, UsageError
 from runbook.base.ip_versions import with_port
 from runbook.base.text import visible
 from runbook.cluster.tools import tools_in_directory
@@ -46,11 +46,10 @@ from runbook.hosts.host_argument import login_addresses, parse_targets, with_ssh
 from runbook.hosts.known_hosts import is_private_key
 from runbook.hosts.parallel import SshHosts, connect
 from runbook.model.backup_plan import Backup
-from runbook.model.login_options import LoginOptions, as_options, find_plan_node, host_options
+from runbook.model.login_options import LoginOptions
 from runbook.model.network_address import normalize_host, parse_ip_address
 from runbook.model.plan import Cluster, Node, Plan, Ssh
 from runbook.model.recovery_url import is_salvage
-from runbook.model.snapshot_url import accepting_unsigned
 from runbook.model.step import RunInputs, Target
 from runbook.model.time_limit import COMMAND_TIMEOUT_OPTION, DEFAULT_COMMAND_TIMEOUT, TimeLimit
 from runbook.model.transport import READ_ONLY_CLAIM
@@ -163,8 +162,6 @@ class InitRequest:
     tools: str = ""
     kind: str = "restore"
     verb: str = "init"
-    arguments: tuple[str, ...] = ()
-    """The verb's own words."""
     plans: Path | None = None
     """The directory that triage has as ``-o``."""
     start_kubelet: bool = False
@@ -205,48 +202,6 @@ class InitRequest:
     def is_restore_by_init(self) -> bool:
         """True if `init` is to write a restore plan. Only then are the services' fitness and the workers looked up."""
         return self.verb == "init" and self.restores
-
-    def command_line(self) -> str:
-        """Return the same command, to be typed again; it overwrites the output file."""
-        if self.origin and (self.is_for_triage or self.is_for_undelete):
-            return self._command_line_with(self.origin)
-        login = LoginOptions.from_ssh(self.ssh)
-        options = {
-            "--kind": "" if self.restores else self.kind,
-            "--name": self.name,
-            **as_options(login.as_plan_values()),
-            **login.command_timeout_option(),
-            "--snapshot": str(self.origin.plan.file) if self.origin and self.fresh_hosts else self.snapshot,
-            "--tools": self.tools,
-            "-o": str(self.out or self.plans or ""),
-        }
-        words = ["runbook", self.verb, *self.arguments]
-        if self.fresh_hosts:
-            words.append("--fresh-hosts")
-        if self.start_kubelet:
-            words.append("--start-kubelet")
-        words += host_options(self.hosts)
-        if self.protection:
-            words += self.protection.options()
-        return f"{command(words, options)}{' --force' if self.out else ''}"
-
-    def _command_line_with(self, origin: Origin) -> str:
-        """Return the command that names the team's plan, with only the options that the plan does not supply."""
-        plan = origin.plan
-        plan_words = (str(plan.file),) if self.is_for_triage else ("--plan", str(plan.file))
-        default_snapshot = origin.backups if self.is_for_triage else ""
-        snapshot = self.snapshot
-        if origin.accepts_unsigned and snapshot == origin.typed_snapshot:  # the waiver is for no other source
-            snapshot = accepting_unsigned(snapshot)
-        options = {
-            **as_options(origin.typed_login.as_plan_values()),
-            **origin.typed_login.command_timeout_option(),
-            "--snapshot": "" if snapshot == default_snapshot else snapshot,
-            "--tools": "" if self.tools == str(plan.tools.upload) else self.tools,
-            "-o": str((self.plans if self.is_for_triage else self.out) or ""),
-        }
-        other_hosts = host_options(word for word in self.hosts if not find_plan_node(word))
-        return command(("runbook", self.verb, *self.arguments, *plan_words, *other_hosts), options)
 
 
 def make_plan(request: InitRequest) -> GeneratedPlan:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep, RepeatCommand, UsageError
 from runbook.base.files import replace_file
+from runbook.base.pasting import format_command
 
 NO_PLAN = "no host was changed, and no plan was written"
 NOTHING_DONE = "no host was contacted, and no file was written"
@@ -35,7 +36,7 @@ def require_writable(out: Path | None, force: bool) -> None:
             step = _advise_file(Path(out.name), "writes into the current directory")
         else:
             fault = f"the directory {directory} does not exist"
-            step = NextStep(f"mkdir -p {shlex.quote(str(directory))}", "then the same command again")
+            step = NextStep(format_command(t"mkdir -p {directory}"), "then the same command again")
         raise UsageError(
             f"-o {out}: {fault}", reference="file-unwritable", facts=NOTHING_DONE, meaning=CHECKED_FIRST, next=(step,)
         )

@@ -78,14 +78,6 @@ class Protection:
         own = (self.age_key.public,) if self.age_key else ()
         return tuple(dict.fromkeys((*self.other_recipients, *own)))
 
-    def options(self) -> list[str]:
-        """Return the arguments that say the same again."""
-        store = self.store or StoreLocation("")
-        pairs = [("--store", store.url), ("--endpoint", store.endpoint), ("--region", store.region)]
-        pairs += [("--key", str(self.key or "")), ("--metrics", str(self.metrics or ""))]
-        pairs += [("--recipient", recipient) for recipient in self.other_recipients]
-        return [word for pair in pairs if pair[1] for word in pair]
-
     def create(self) -> list[str]:
         """Create the new keys, and the directories on this machine. Return warnings. Raises UsageError."""
         try:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -13,6 +12,7 @@ from urllib.parse import quote, unquote
 
 from runbook.base.errors import NextStep, Refused, RepeatCommand, RunbookError, UsageError
 from runbook.base.packing import READABLE_FORMATS
+from runbook.base.pasting import format_command
 from runbook.discovery import stored_snapshot
 from runbook.discovery.surveying import describe_missed_backups, newest_backups
 from runbook.etcd_files.format.file_kind import ENCRYPTED, PACKED, unpack_command
@@ -266,7 +266,7 @@ def step_to_list_files(folder: str) -> str:
     """Return the command that lists a local directory, or its nearest parent that exists."""
     while not os.path.isdir(folder):
         folder = os.path.dirname(folder)
-    return NextStep(f"ls -l {shlex.quote(folder)}", "lists the files")
+    return NextStep(format_command(t"ls -l {folder}"), "lists the files")
 
 
 def _usage_error(word: str, fault: str, meaning: str, step: str) -> UsageError:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import os
-import shlex
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
@@ -12,6 +11,7 @@ from pathlib import Path
 from runbook.base import formats
 from runbook.base.errors import Halted, NextStep, RunbookError, UsageError
 from runbook.base.files import read_regular_file, replace_file
+from runbook.base.pasting import format_command
 from runbook.cluster import tools
 from runbook.guidance import lost_plan
 from runbook.model.events import Event
@@ -118,7 +118,7 @@ def _require_settings_unchanged(run: runs.Run, history: RunHistory) -> None:
         meaning="this file is the run's own copy of its settings; change them only with `runbook resume --plan FILE`",
         next=(
             NextStep(
-                f"cp {shlex.quote(str(run.plan_path))} settings.yaml",
+                format_command(t"cp {run.plan_path} settings.yaml"),
                 "creates settings.yaml; write your settings into it, and read its local commands",
             ),
             f"runbook resume {run.id} --plan settings.yaml",
@@ -163,7 +163,7 @@ def _with_settings(plan: Plan, settings_plan: Plan) -> Plan:
             meaning="--plan can change only connection, timeout, verify and notify settings, and commands of steps",
             next=(
                 NextStep(
-                    f"diff {shlex.quote(str(settings_plan.file))} {shlex.quote(str(plan.file))}",
+                    format_command(t"diff {settings_plan.file} {plan.file}"),
                     "set these fields to the approved values",
                 ),
             ),

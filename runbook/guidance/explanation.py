@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from runbook.base.pasting import format_command
 from runbook.guidance import fresh_hosts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.outage import describe_last_seen, describe_service, has_stopped
@@ -137,8 +137,8 @@ def absent_node_notes(history: RunHistory) -> list[str]:
         delete_node_hint = f", `kubectl delete node {names.replace(',', '')}`"
     if unit := history.etcd_unit:
         subject = "the old etcd"
-        stop_command = shlex.join(("systemctl", "disable", "--now", unit))
-        start_command = shlex.join(("systemctl", "enable", unit))
+        stop_command = format_command(t"systemctl disable --now {unit}")
+        start_command = format_command(t"systemctl enable {unit}")
     else:
         subject = them
         stop_command = MASK_KUBELET

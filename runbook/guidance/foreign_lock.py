@@ -5,12 +5,11 @@ While a host is locked, other problems on the hosts mean nothing: they may be th
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping, Sequence
 
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
-from runbook.base.pasting import Prose
+from runbook.base.pasting import Prose, format_command
 from runbook.guidance import run_commands
 from runbook.hosts.commands import read_only_script, ssh_command
 from runbook.model.command_lines import adopt_command_for_lock, leads_to_run
@@ -120,7 +119,7 @@ def _advise_on_colleagues_run(lock_holder: LockHolder, target: Target) -> list[s
     owner = lock_holder.user_at_machine or "the person who started it"
     look: str = Prose(f"ask {owner} what `runbook status {lock_holder.run}` shows on their machine")
     if leads_to_run(plan, target.host, lock_holder):
-        status_command = shlex.join(("runbook", "status", str(plan.file), "--run", lock_holder.run))
+        status_command = format_command(t"runbook status {plan.file} --run {lock_holder.run}")
         look = NextStep(status_command, "shows that run, and changes nothing")
     takes_over = f"takes over that run, and locks out {owner}. Ask first, if you can"
     return [look, NextStep(adopt_command_for_lock(plan, target.host, lock_holder), takes_over)]

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from runbook.base import files
 from runbook.base.errors import NextStep, RepeatCommand, RunbookError
+from runbook.base.pasting import format_command
 from runbook.model.command_lines import adopt_command
 from runbook.model.run_status import RunStatus
 from runbook.planfile import load as planfile
@@ -39,7 +40,7 @@ def plan_arguments(history: RunHistory) -> str:
 
 def missing_plan_advice(run: Run, history: RunHistory) -> tuple[str, ...]:
     """The next steps if the plan cannot be read."""
-    list_step = NextStep(f"ls -l {shlex.quote(str(run.plan_path))}", "check that the file exists and is readable")
+    list_step = NextStep(format_command(t"ls -l {run.plan_path}"), "check that the file exists and is readable")
     return list_step, _restore_plan_command(run, history), RepeatCommand.unchanged()
 
 

@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from urllib.parse import quote
 
-from runbook.base.errors import ClosingSentences, NextStep, command
-from runbook.base.pasting import Prose
+from runbook.base.errors import ClosingSentences, NextStep
+from runbook.base.pasting import Prose, format_command
 from runbook.base.text import format_timestamp, group_hosts_by_message
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.run_commands import advice_without_hosts, format_hosts_answer
@@ -114,7 +114,7 @@ def _advise_restoring_set_aside_data(history: RunHistory, members: Sequence[Targ
     wanted = "the rollback" if history.generation.is_rollback else "the restore"
     without = [word for name in history.absent for word in ("--without", name)]
     return NextStep(
-        command(("runbook", "run", str(plan_file), *without), {"--snapshot": source}),
+        format_command(t"runbook run {plan_file} {without} --snapshot {source}"),
         f"restores the data from before {wanted} of {members[0].inputs.run}, once you have confirmed what is lost",
     )
 

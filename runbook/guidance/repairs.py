@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from runbook.base.errors import NextStep
+from runbook.base.pasting import format_command
 from runbook.base.text import format_timestamp, listed
 from runbook.guidance import before_the_run, host_facts
 from runbook.guidance.approved_plan import try_load_plan
@@ -238,7 +239,11 @@ def _init_restore_command(history: RunHistory) -> NextStep:
     witness = repair_order.choose_witness(history.members, history.repairs, entry_index, history.absent)
     source = f"member://{witness}?force=true"
     plan = try_load_plan(Run(state_dir() / "runs" / history.run_id), history)
-    command = command_lines.init_command(plan, source) if plan else f"runbook init --host HOST --snapshot '{source}'"
+    command = (
+        command_lines.init_command(plan, source)
+        if plan
+        else format_command(t"runbook init --host HOST --snapshot {source}")
+    )
     return NextStep(
         command,
         "afterwards: writes a plan that restores the cluster's own data. Leave out any host on which etcd is not "

@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from runbook.base import invocation
 from runbook.base.errors import NextStep, RepeatCommand, RunbookError, UsageError
+from runbook.base.pasting import format_command
 from runbook.base.state_directory import state_path, usual_state_path
 from runbook.base.text import columns, format_timestamp, visible
 from runbook.guidance import plan_handle, run_commands
@@ -324,7 +325,10 @@ def _select_by_name(name: str, verb: str) -> Run:
             facts="nothing was changed",
             meaning=_PER_USER_NOTE,
             next=(
-                NextStep(f"runbook adopt --host [user@]HOST --run {name}", "HOST: any host of that run"),
+                NextStep(
+                    format_command(t"runbook adopt --host HOST --run {name}"),
+                    "HOST: any host of that run, or USER@HOST",
+                ),
                 NextStep("runbook runs", "lists the runs on this machine"),
             ),
         )

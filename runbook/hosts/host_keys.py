@@ -6,6 +6,7 @@ import shlex
 from pathlib import Path
 
 from runbook.base.lab_network import keep_within_lab
+from runbook.base.pasting import format_command
 from runbook.base.sshsig import blob_fingerprint
 from runbook.hosts.known_hosts import AUTHORITY, does_encoding_hide_entry, known_hosts_option
 from runbook.hosts.route import Hop
@@ -38,7 +39,7 @@ def describe_untrusted(hop: Hop, text: str, cause: HostFailureCause = HostFailur
         f"ssh-keygen -R '{known.name}' -f {file} && " if cause is HostFailureCause.KEY_CHANGED and known.keys else ""
     )
     if known.file.parent == settings.home / ".ssh" and not known.file.parent.exists():
-        preparation = f"mkdir -p -m 700 {shlex.quote(str(known.file.parent))} && "
+        preparation = format_command(t"mkdir -p -m 700 {known.file.parent} && ")
     if not (hop.is_behind_jump or hop.proxy_command or settings.get("hostkeyalias")):
         scan = keep_within_lab(f"ssh-keyscan -p {settings.port} {settings.host}", Path(hop.address.known_hosts_file))
         return HostFailure(text, cause, compare=f"{scan} | ssh-keygen -lf -", fix=f"{preparation}{scan} >> {file}")

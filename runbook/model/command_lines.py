@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from runbook.base import typed_command
-from runbook.base.errors import NextStep, RepeatCommand, command
+from runbook.base.errors import NextStep, RepeatCommand
 from runbook.base.pasting import format_command
+from runbook.base.typed_command import Changes
 from runbook.model.host_lock import LockHolder, plan_name_in
 from runbook.model.login_options import LoginOptions, as_options, effective_login, format_destination
 from runbook.model.plan import Node, Paths, Plan, RepairPlan, RestorePlan, Worker
@@ -20,14 +21,14 @@ def adopt_command(host: Node | Worker, run_id: str, workspace: str = "", *, omit
     """
     workspace = workspace or host.paths.workspace
     custom_workspace = workspace if workspace != Paths().workspace else ""
-    options = {"--run": run_id, **_login_options(host), "--workspace": custom_workspace}
-    return command(("runbook", "adopt", *_host_arguments(host)), options | {omit_option: ""})
+    options = {"--run": run_id, **_login_options(host), "--workspace": custom_workspace, omit_option: ""}
+    return format_command(t"runbook adopt {_host_arguments(host)} {options}")
 
 
 def adopt_command_for_lock(plan: Plan, host: Node | Worker, lock_holder: LockHolder) -> str:
     """Return `adopt PLAN` if the run that has locked this host has the plan's name, and else `adopt --host`."""
     if leads_to_run(plan, host, lock_holder) and plan_name_in(lock_holder.run) == plan.name:
-        return command(("runbook", "adopt", str(plan.file)), {})
+        return format_command(t"runbook adopt {plan.file}")
     return adopt_command(host, lock_holder.run, lock_holder.workspace)
 
 
@@ -40,12 +41,17 @@ def triage_command(plan: Plan) -> str:
     """Return the command that examines the plan's nodes, the dead ones too, and writes the plans of the ways out."""
     if isinstance(plan, RepairPlan):
         if plan.triage_plan:
-            return command(("runbook", "triage", plan.triage_plan), {"--snapshot": plan.triage_snapshot})
+            return _triage_by_plan(plan.triage_plan, plan.triage_snapshot)
         return _command_on_nodes("triage", plan, "plans", plan.triage_snapshot)
     backups = plan.snapshot.place_of_backups if isinstance(plan, RestorePlan) else ""
     if isinstance(plan, RestorePlan) and plan.is_from_own_file:
-        return command(("runbook", "triage", str(plan.file)), {"--snapshot": backups if plan.snapshot_option else ""})
+        return _triage_by_plan(str(plan.file), backups if plan.snapshot_option else "")
     return _command_on_nodes("triage", plan, "plans", backups)
+
+
+def _triage_by_plan(file: str, snapshot: str) -> str:
+    options = {"--snapshot": snapshot}
+    return format_command(t"runbook triage {file} {options}")
 
 
 def advise_triage_first(plan: RestorePlan) -> NextStep:
@@ -60,6 +66,9 @@ def init_command(plan: Plan, source: str) -> str:
 
 def undelete_command(plan: Plan, names: Sequence[str], source: str = "") -> str:
     """Return the command that brings these objects back, through the plan's hosts."""
+    if typed_command.current().verb in ("undelete", "revert"):
+        changes: Changes = {"NAMES": names, "--namespace": None, "--snapshot": source, "-o": None, "--force": None}
+        return RepeatCommand.with_verb("undelete", changes).command
     return _command_on_nodes("undelete", plan, "", source, names)
 
 
@@ -73,7 +82,7 @@ def _command_on_nodes(verb: str, plan: Plan, output_path: str, snapshot: str, ar
         "-o": output_path,
         "--snapshot": snapshot,
     }
-    return command(("runbook", verb, *arguments, *host_arguments), options)
+    return format_command(t"runbook {verb} {arguments} {host_arguments} {options}")
 
 
 def advise_after_lost_quorum(plan: Plan) -> NextStep:

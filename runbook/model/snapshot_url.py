@@ -13,7 +13,7 @@ from datetime import datetime
 from pathlib import Path
 from urllib.parse import unquote
 
-from runbook.base.errors import command
+from runbook.base.pasting import format_command
 from runbook.base.text import duration, utc
 from runbook.model.plan import ChoiceWarning, StoreLocation
 from runbook.model.times import parse_time
@@ -66,8 +66,9 @@ class SnapshotReference:
 
 def store_command(verb: str, store: StoreLocation, name: str = "", plan: str = "") -> str:
     """Return a command to type about a store or one of its snapshots, with the endpoint and region that it needs."""
-    words = ("runbook", "snapshot", verb, f"{store.url}/{name}" if name else store.url)
-    return command(words, {"--plan": plan, "--endpoint": store.endpoint_option, "--region": store.region})
+    url = f"{store.url}/{name}" if name else store.url
+    options = {"--plan": plan, "--endpoint": store.endpoint_option, "--region": store.region}
+    return format_command(t"runbook snapshot {verb} {url} {options}")
 
 
 def is_store_reference(text: str) -> bool:

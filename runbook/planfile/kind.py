@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from runbook.base.errors import NextStep, command
-from runbook.base.pasting import Prose
+from runbook.base.errors import NextStep
+from runbook.base.pasting import Prose, format_command
 from runbook.planfile.problems import KeyPath, PlanErrors, Problem
 from runbook.planfile.schema import (
     BACKUP,
@@ -52,7 +52,7 @@ def other_kind_error(file: Path, fault: OtherKind, problems: Iterable[Problem]) 
     wanted = " or ".join(f"{_NOUNS_BY_KIND[kind]} (kind: {kind})" for kind in fault.allowed_kinds)
     steps = [NextStep(Prose("repeat the command with such a file"))]
     if fault.kind == BACKUP and RESTORE in fault.allowed_kinds:
-        init = command(("runbook", "init"), {"--snapshot": str(file), "-o": "restore.yaml"})
+        init = format_command(t"runbook init --snapshot {file} -o restore.yaml")
         steps.append(NextStep(init, "writes a restore plan for these hosts and backups, if you have none"))
     error = PlanErrors(problems)
     error.advice = (f"this is {_NOUNS_BY_KIND[fault.kind]}, but the command needs {wanted}", tuple(steps))

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from runbook.base.errors import NextStep, UsageError, command
+from runbook.base.errors import NextStep, UsageError
+from runbook.base.pasting import format_command
 from runbook.model.plan import RestorePlan
 from runbook.planfile.load import load, read_kind
 from runbook.planfile.problems import PlanErrors, file_name
@@ -30,10 +31,10 @@ def _suggest_command(plan: RestorePlan, path: Path, command_name: str) -> NextSt
     backup = plan.snapshot.base or plan.snapshot
     source = backup.place_of_backups
     if not source or backup.recovery or source.startswith("host://"):  # only the plan has the logins
-        return NextStep(command(("runbook", "preview", str(path), "--check"), {}), "checks this plan's source")
+        return NextStep(format_command(t"runbook preview {path} --check"), "checks this plan's source")
     options = {"--identity-file": str(backup.identity_file or "")}
     if backup.store:
         options |= {"--endpoint": backup.store.endpoint_option, "--region": backup.store.region}
         source += "?latest=verified"
     note = "for the newest snapshot in this plan's store" if backup.store else "for this plan's snapshot"
-    return NextStep(command(("runbook", *command_name.split(), source), options), note)
+    return NextStep(format_command(t"runbook {command_name.split()} {source} {options}"), note)

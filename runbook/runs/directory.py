@@ -9,7 +9,6 @@ import json
 import os
 import re
 import secrets
-import shlex
 import socket
 import stat
 import time
@@ -22,6 +21,7 @@ from typing import IO, Any
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
 from runbook.base.files import read_regular_file, replace_file, sync
+from runbook.base.pasting import format_command
 from runbook.base.state_directory import state_path
 from runbook.base.text import format_timestamp
 from runbook.model.events import Event
@@ -48,8 +48,8 @@ def _unwritable_directory_error(path: Path, why: str | None) -> RunbookError:
         facts="no step was started, and no host was changed",
         meaning="a run without a journal could not be resumed",
         next=(
-            f"df -h {shlex.quote(str(path.parent))}",
-            NextStep(f"ls -ld {shlex.quote(str(path))}", "if the disk is not full: shows what is in the way"),
+            format_command(t"df -h {path.parent}"),
+            NextStep(format_command(t"ls -ld {path}"), "if the disk is not full: shows what is in the way"),
             NextStep("export RUNBOOK_STATE_DIR=/a/directory/with/room", "then repeat the command"),
         ),
     )

@@ -15,7 +15,6 @@ import hashlib
 import itertools
 import json
 import os
-import shlex
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
@@ -26,6 +25,7 @@ from runbook.base import files, formats, typed_command
 from runbook.base.clock import SteadyTime
 from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.files import flush_to_disk, sync, write_all
+from runbook.base.pasting import format_command
 from runbook.base.redaction import redact
 from runbook.base.text import rfc3339
 from runbook.model.events import Event
@@ -205,7 +205,7 @@ def _read_bytes(path: Path) -> bytes:
             facts="this command changed nothing; the hosts are as the previous runbook command left them",
             meaning="without its journal, the state of the run is unknown",
             next=(
-                NextStep(f"ls -l {shlex.quote(str(path))}", "shows why the file cannot be read"),
+                NextStep(format_command(t"ls -l {path}"), "shows why the file cannot be read"),
                 NextStep("runbook adopt --host HOST", "if the file is lost: takes the journal from a host of the run"),
             ),
         ) from error
@@ -471,7 +471,7 @@ class Journal:
             facts="the next command was not started",
             meaning="runbook stops, because a run without a journal cannot be resumed",
             next=(
-                f"df -h {shlex.quote(str(self.path.parent))}",
+                format_command(t"df -h {self.path.parent}"),
                 NextStep(again, "once the disk has free space"),
             ),
         )

@@ -19,6 +19,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from runbook.base.files import flush_to_disk, sync, write_all
+from runbook.base.pasting import format_command
 from runbook.cluster import mounts
 from runbook.model.plan import Paths
 from runbook.stores.base import (
@@ -233,7 +234,7 @@ class LocalStore(Store):
                 raise
             raise StoreTrouble(
                 f"cannot write into {self.url}: its file system does not support hard links",
-                f"use a directory on ext4, xfs or NFS; to see the file system: df -T {self.path}",
+                f"use a directory on ext4, xfs or NFS; to see the file system: {format_command(t'df -T {self.path}')}",
             ) from error
 
     def _remove_leftovers(self) -> None:
@@ -266,9 +267,9 @@ class LocalStore(Store):
     def _advice_for(self, error: OSError) -> str:
         match error.errno:
             case errno.ENOENT | errno.ENOTDIR:
-                return f"create the directory or mount it; to check: ls -ld {self.path}"
+                return f"create the directory or mount it; to check: {format_command(t'ls -ld {self.path}')}"
             case errno.ENOSPC | errno.EDQUOT:
                 return f"free some space in {self.path} (df -h), or lower spec.keep or spec.follow.keep"
             case errno.EACCES | errno.EPERM | errno.EROFS:
-                return f"let the user that runs this command write to it; to check: ls -ld {self.path}"
-        return f"check the directory: ls -l {self.path}"
+                return f"let the user that runs this command write to it; to check: {format_command(t'ls -ld {self.path}')}"
+        return f"check the directory: {format_command(t'ls -l {self.path}')}"

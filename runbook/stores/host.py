@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime
 from typing import IO
 
+from runbook.base.pasting import format_command
 from runbook.base.shell import Script, load
 from runbook.base.untrusted import parse_digits
 from runbook.base.waits import WAITS
@@ -262,11 +263,13 @@ class HostStore(Store):
             unmounted = "; ".join(map(str, disks))
             return StoreTrouble(f"{failure}; {unmounted}", f"on {node.host}, mount the disk", NO_DIRECTORY)
         if gone:
-            do = f"on {node.host}, create the directory: mkdir -m 700 {self._dir}"
+            do = f"on {node.host}, create the directory: {format_command(t'mkdir -m 700 {self._dir}')}"
             return StoreTrouble(failure, do, NO_DIRECTORY)
         if "No space" in reason or "quota exceeded" in reason:
-            return StoreTrouble(failure, f"on {node.host}, free some disk space: df -h {self._dir}", FULL)
-        return StoreTrouble(failure, f"on {node.host}, check the directory: ls -ld {self._dir}")
+            return StoreTrouble(
+                failure, f"on {node.host}, free some disk space: {format_command(t'df -h {self._dir}')}", FULL
+            )
+        return StoreTrouble(failure, f"on {node.host}, check the directory: {format_command(t'ls -ld {self._dir}')}")
 
 
 def _frame_output(frame: Frame) -> str:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import posixpath
-import shlex
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
+from runbook.base.pasting import format_command
 from runbook.base.text import listed, plural, utc
 from runbook.cluster.certificates import covers
 from runbook.cluster.kubeadm_certificates import advise_reissue
@@ -229,7 +229,7 @@ def _advise_putting_back(place: Node | Worker, flaw: CertificateFlaw, file: Cred
 
 def advise_new_kubelet_config(place: Node | Worker, subject: str) -> str:
     """Return how a person gives a kubelet a certificate for this subject."""
-    issue = f"kubeadm kubeconfig user --org system:nodes --client-name {shlex.quote(subject)}"
+    issue = format_command(t"kubeadm kubeconfig user --org system:nodes --client-name {subject}")
     return f"make a new kubelet.conf for {place.name} with `{issue}` on a control plane, and restart its kubelet"
 
 

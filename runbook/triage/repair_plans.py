@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
@@ -11,6 +10,7 @@ from pathlib import Path
 from runbook import __version__
 from runbook.base.errors import NextStep, RunbookError
 from runbook.base.files import replace_file
+from runbook.base.pasting import format_command
 from runbook.base.text import listed
 from runbook.discovery.draft import Draft
 from runbook.discovery.output_file import find_free_name, write
@@ -76,7 +76,7 @@ class PlanWriter:
         except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
             failed = by_hand(f"no plan could be written ({describe_write_error(error)}): name a directory with -o")
             return replace(way, steps=(*way.steps, failed))
-        run = NextStep(f"runbook run {shlex.quote(str(file))}", note)
+        run = NextStep(format_command(t"runbook run {file}"), note)
         return replace(way, plan=str(file), digest=digest, steps=(*way.steps, run))
 
     def save_facts(self, *, keeps_older: bool) -> Path:

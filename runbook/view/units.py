@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused
+from runbook.base.pasting import format_command
 from runbook.model.cron import WEEKDAYS, Cron
 
 
@@ -68,7 +69,7 @@ def require_no_other_plan(plan: Path, services: Sequence[str], directory: Path |
             facts="no unit was written or installed",
             meaning=f"the units of {plan} would replace it, and that plan would no longer run",
             next=(
-                NextStep(f"$EDITOR {shlex.quote(str(plan))}", "for another cluster: change metadata.name"),
+                NextStep(format_command(t"$EDITOR {plan}"), "for another cluster: change metadata.name"),
                 NextStep(
                     _removal_command(list(others), place), "only if this plan replaces that one; then schedule it again"
                 ),

@@ -92,7 +92,7 @@ def test_init_names_all_other_hosts_from_any_one(responder: LabDriver, first: st
     """Given only one host, init refuses. Its advice leads to an init command that lists all five hosts."""
     refusal = json.loads(init(responder, first, code=3))
     assert refusal["reference"] == "etcd-external"
-    advice = responder.runbook(*shlex.split(refusal["next"][0])[1:])
+    advice = responder.runbook(*shlex.split(refusal["next"][0].replace(" --output=json", ""))[1:])
     (command,) = re.findall(r"runbook init --host.*", advice.stdout + advice.stderr)
     responder.runbook(*shlex.split(command, comments=True)[1:])
     spec = yaml.safe_load(responder.plan.read_text())["spec"]

@@ -27,7 +27,7 @@ def test_it_lasts_through_a_kill_adopt_resume_and_a_rollback(fresh_lab: Callable
     _, *printed = shlex.split(json.loads(refusal.stdout.splitlines()[-1])["next"][-1])
 
     responder.forget_runs()
-    responder.kill_at(tuple(printed), lambda line: line.get("step") == "RestoreAside")
+    responder.kill_at((*printed, "--yes"), lambda line: line.get("step") == "RestoreAside")
     responder.forget_runs()
     login = (f"--identity-file={responder.lab.identity}", f"--known-hosts-file={responder.lab.known_hosts}")
     responder.runbook("adopt", f"--host={responder.lab.nodes[0].ip}", *login)

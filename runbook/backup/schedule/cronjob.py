@@ -20,6 +20,7 @@ from urllib.parse import urlsplit
 from runbook.backup.origin import CA_FILES
 from runbook.backup.schedule.naming import ValidSchedule, schedule_error
 from runbook.base.errors import NextStep
+from runbook.base.pasting import format_command
 from runbook.cluster.kubeadm_certificates import kubeadm_pki_directory
 from runbook.model.backup_plan import Backup
 from runbook.model.durations import format_duration
@@ -48,7 +49,7 @@ def render_cronjob(valid_schedule: ValidSchedule) -> str:
     schedule = valid_schedule.backup.schedule
     node = valid_schedule.backup.hosts.nodes[0]
     if faults := list(_find_faults(backup)):
-        units = f"runbook snapshot schedule {shlex.quote(str(backup.file))} --systemd"
+        units = format_command(t"runbook snapshot schedule {backup.file} --systemd")
         timer = NextStep(units, "or use a systemd timer outside the cluster, which needs none of these settings")
         next_steps = [FIND_IMAGE, timer] if "etcdImage" in faults[0] else [timer]
         raise schedule_error(backup, faults, "the pod would fail", *next_steps)

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from runbook.base.errors import command
+from runbook.base.pasting import format_command
 from runbook.model.backup_plan import Backup
 from runbook.model.login_options import LoginOptions, as_options, format_destination
 from runbook.view import units as installed_units
@@ -66,10 +66,10 @@ def _format_fetch_etcd(backup: Backup, program: Path) -> str:
     node = backup.hosts.members[0]
     words = [str(program), "drill", "fetch-etcd"]
     if node.ssh.is_local:
-        return command([*words, "--local"], {})
+        return format_command(t"{words} --local")
     user = "" if node.ssh.user_is_default else node.ssh.user
     words += ["--host", format_destination(node.host, user, node.ssh.port)]
-    return command(words, as_options(LoginOptions.from_ssh(node.ssh).as_plan_values()))
+    return format_command(t"{words} {as_options(LoginOptions.from_ssh(node.ssh).as_plan_values())}")
 
 
 def _quote(value: object, _line: str) -> str:

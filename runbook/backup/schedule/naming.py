@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 from urllib.parse import unquote
 
 from runbook import __version__
 from runbook.base.errors import NextStep, UsageError
+from runbook.base.pasting import format_command
 from runbook.model.backup_plan import Backup
 from runbook.model.cron import longest_gap, parse_cron, shortest_gap
 from runbook.model.durations import format_duration
@@ -76,7 +76,7 @@ def validate_schedule(backup: Backup) -> ValidSchedule:
             f"{format_duration(schedule.shortest_interval)}; set a shorter time, "
             "so that a hanging run does not block the next one"
         )
-    validate = NextStep(f"runbook validate {shlex.quote(str(backup.file))}", "after correcting the plan")
+    validate = NextStep(format_command(t"runbook validate {backup.file}"), "after correcting the plan")
     raise schedule_error(backup, [fault], "the plan has no valid schedule", validate)
 
 

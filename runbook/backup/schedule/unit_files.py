@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import os
 import pwd
-import shlex
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from runbook.backup.schedule import install_script
 from runbook.backup.schedule.naming import ValidSchedule, validate_schedule
 from runbook.base.errors import UsageError
 from runbook.base.files import replace_file
+from runbook.base.pasting import format_command
 from runbook.model.backup_plan import Backup
 from runbook.model.cron import parse_cron
 from runbook.model.durations import format_duration
@@ -57,7 +57,7 @@ def write(backup: Backup, program: Path, directory: Path, env: Mapping[str, str]
         replace_file(script, os.fsencode(script_text), 0o755)
     except OSError as error:
         message = f"-o {directory}: {error.strerror}"
-        inspect_command = shlex.join(["ls", "-ld", str(directory.absolute().parent)])
+        inspect_command = format_command(t"ls -ld {directory.absolute().parent}")
         raise UsageError(
             message, reference="file-unwritable", facts="no unit was installed", next=(inspect_command,)
         ) from error

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from runbook.base import untrusted
+from runbook.base.pasting import format_command
 from runbook.base.text import listed, printable
 from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG, bundled_control_plane, member_configs
@@ -328,7 +329,7 @@ class EtcdTools(Surveyed, LookingCheck[Sequence[str]], id=check_ids.ETCD_TOOLS):
     def _judge_uploads(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         results = dict(zip(_upload_questions(plan, inputs), answers[""], strict=True))
         if unusable := self.look_result(answers):
-            do = f"put the tools there, and make them executable: chmod +x {plan.tools.upload}/*tl"
+            do = f"put the tools there, and make them executable: {format_command(t'chmod +x {plan.tools.upload}/*tl')}"
             yield self.blocks("", f"missing on this machine, or not executable: {listed(unusable)}", do)
         elif any(result.code in (126, 127) for result in results.values()):
             saw = f"etcd's tools in {plan.tools.upload} do not run on this machine, so their options were not checked"

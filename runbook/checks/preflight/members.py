@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from shlex import quote
 
+from runbook.base.pasting import format_command
 from runbook.base.text import listed, plural
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, member_statuses, view_questions
 from runbook.checks.surveyed import Surveyed
@@ -228,7 +228,7 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
         for stranger in unplanned:
             readiness = "Ready" if stranger.ready else f"not Ready: {stranger.why}"
             key = "spec.nodes" if plan.is_stacked else "spec.nodes, or to spec.controlPlane.hosts if it has no member"
-            delete = f"kubectl delete node {quote(stranger.name)}"
+            delete = format_command(t"kubectl delete node {stranger.name}")
             do = TriageAdvice(
                 f"add the node to {key}; if its host no longer exists: {delete}",
                 f"bring it back, and name it with --host; if it is gone or was reset: {delete}",

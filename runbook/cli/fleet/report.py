@@ -7,7 +7,8 @@ from pathlib import Path
 
 import click
 
-from runbook.base.errors import Refused, command
+from runbook.base.errors import Refused
+from runbook.base.pasting import format_command
 from runbook.cli.error_advice import add_advice
 from runbook.cli.fleet.options import PAGE_OUTPUT, SELECTOR, load_inventory, show_page
 from runbook.cli.options import ENDPOINT, REGION, SIGNERS, parse_age_option
@@ -62,5 +63,5 @@ def report(
     if exit_code and not page.good:
         error = Refused(page.title, reference="fleet-not-proven")
         store_options = {"--endpoint": store.endpoint_option, "--region": store.region}
-        add_advice(error, command(["runbook", "evidence", "list", store.url], store_options), "lists every drill")
+        add_advice(error, format_command(t"runbook evidence list {store.url} {store_options}"), "lists every drill")
     show_page(document, page, output, error)

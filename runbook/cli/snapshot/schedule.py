@@ -12,6 +12,7 @@ from runbook.backup.arguments import load_backup_plan
 from runbook.backup.schedule import cronjob, install_script, unit_files
 from runbook.backup.schedule.render import ScheduleKind, render
 from runbook.base.errors import NextStep, RepeatCommand, UsageError, format_closing
+from runbook.base.pasting import format_command
 from runbook.base.text import as_json
 from runbook.cli.executable import find_service_executable
 from runbook.cli.options import BACKUP_PLAN, OUTPUT
@@ -84,7 +85,7 @@ def schedule(
         unit_files.require_no_other_plan(backup, with_drill=False)
     text = render(backup, kind, etcd_image, program)
     if backup.bundle and kind in ("cronjob", "kubernetes"):
-        print_notice(NO_BUNDLE_WARNING.format(f"runbook snapshot save {shlex.quote(plan)}"))
+        print_notice(NO_BUNDLE_WARNING.format(format_command(t"runbook snapshot save {plan}")))
     if backup.sign and kind in ("cronjob", "kubernetes"):
         print_notice(
             "The CronJob signs its snapshots. Put the signing key into its Secret once, with this command:\n"

@@ -94,7 +94,8 @@ def node_targets(plan: Plan) -> list[Target]:
 
 def command_for_plan(verb: str, plan: Plan, run_id: str = "") -> str:
     """Return ``runbook VERB PLAN``, for one of its runs if that is named."""
-    return format_command(t"runbook {verb} {plan.file} { {'--run': run_id} }")
+    options = {"--run": run_id}
+    return format_command(t"runbook {verb} {plan.file} {options}")
 
 
 def advise_takeover(plan: Plan, on_hosts: RunOnHosts) -> NextStep:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 
 from runbook.base.errors import NextStep, UsageError
+from runbook.base.pasting import format_command
 from runbook.base.untrusted import short_repr
 from runbook.guidance.approved_plan import try_load_plan
 from runbook.model.own_step import OWN_STEPS, SKIPPED_STEPS, ListedStep, header_with_pauses, list_own_steps
@@ -96,7 +96,7 @@ def _has_reached(history: RunHistory, pause: ListedStep) -> bool:
 
 
 def _preview_advice(plan: Plan) -> NextStep:
-    return NextStep(f"runbook preview {shlex.quote(str(plan.file))}", "shows the plan's steps")
+    return NextStep(format_command(t"runbook preview {plan.file}"), "shows the plan's steps")
 
 
 def require_step_edits_allowed(run: Run, history: RunHistory, approved_plan: Plan, corrected_plan: Plan) -> None:
@@ -122,7 +122,7 @@ def require_step_edits_allowed(run: Run, history: RunHistory, approved_plan: Pla
             meaning="--plan can correct only a command that has not succeeded; a finished step never runs again",
             next=(
                 NextStep(
-                    shlex.join(("diff", str(corrected_plan.file), str(current_plan.file))),
+                    format_command(t"diff {corrected_plan.file} {current_plan.file}"),
                     "shows your edits. Undo the edits to these fields",
                 ),
             ),

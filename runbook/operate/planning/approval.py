@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import hashlib
 import json
-import shlex
 import sys
 from dataclasses import replace
 from datetime import UTC, datetime
 
 from runbook.base.errors import NextStep, RepeatCommand, UsageError
+from runbook.base.pasting import format_command
 from runbook.hosts.connecting import host_connector
 from runbook.model.command_lines import preview_command
 from runbook.model.plan import Plan, RestorePlan, Snapshot
@@ -192,7 +192,7 @@ def _not_pinned_error(prepared: PreparedRun, source: Snapshot, approved_digest: 
     if not source.recovery:
         reason = "spec.snapshot.from may select a different snapshot later"
         pinning_note = f"after setting spec.snapshot.from to {source.display_name}, or spec.snapshot.sha256"
-        advice.append(NextStep(f"runbook validate {shlex.quote(str(prepared.plan.file))}", pinning_note))
+        advice.append(NextStep(format_command(t"runbook validate {prepared.plan.file}"), pinning_note))
     return UsageError(
         f"--approve {approved_digest}: the digest of an offline preview cannot approve this snapshot: {reason}",
         reference="snapshot-not-pinned",

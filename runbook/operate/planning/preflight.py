@@ -8,13 +8,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import partial
-from shlex import quote
 from typing import Any
 
 from runbook.base import invocation
 from runbook.base.clock import RealClock
 from runbook.base.errors import NextStep, Refused, RunbookError, format_closing
 from runbook.base.layout import Screen
+from runbook.base.pasting import format_command
 from runbook.base.text import listed
 from runbook.checks.preflight.connectivity import SILENT_CAUSES
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
@@ -299,7 +299,7 @@ def advice_without_silent_nodes(plan: Plan, inputs: RunInputs, findings: Sequenc
     if plan.snapshot.node not in silent:
         return (*triage_advice, run_step)
     edit_note = f"set spec.snapshot.from to a copy of the snapshot that is not on {plan.snapshot.node}"
-    return (*triage_advice, NextStep(f"$EDITOR {quote(str(plan.file))}", edit_note), run_step)
+    return (*triage_advice, NextStep(format_command(t"$EDITOR {plan.file}"), edit_note), run_step)
 
 
 def require_login_files(plan: Plan, inputs: RunInputs) -> None:

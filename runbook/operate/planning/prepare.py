@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from runbook.base.errors import NextStep
+from runbook.base.pasting import format_command
 from runbook.guidance.ignored_checks import OPTION, PLAN_KEY, require_ignorable
 from runbook.model.command_lines import preview_command
 from runbook.model.plan import Plan
@@ -84,7 +84,7 @@ def prepare_preview(
 
 
 def _require_ignorable(plan: Plan, ignored_checks: Sequence[str]) -> None:
-    edit_step = NextStep(f"$EDITOR {shlex.quote(str(plan.file))}", "correct or remove that entry")
+    edit_step = NextStep(format_command(t"$EDITOR {plan.file}"), "correct or remove that entry")
     require_ignorable((entry.check for entry in plan.ignore_checks), PLAN_KEY, edit_step)
     note = "shows which checks block the run, and what to do about them"
     dry_run = preview_command(plan).replacing({OPTION: None}, note)

@@ -6,7 +6,6 @@ The journal records these values at the start of a run, and they must not change
 from __future__ import annotations
 
 import hashlib
-import shlex
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -16,6 +15,7 @@ from urllib.parse import unquote
 from runbook.base import debug_log
 from runbook.base.background import await_result, run_in_thread
 from runbook.base.errors import NextStep, Refused, UsageError
+from runbook.base.pasting import format_command
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.cluster import tools
 from runbook.hosts.connecting import preconnect
@@ -132,7 +132,7 @@ def exclude_nodes(plan: Plan, inputs: RunInputs, names: Sequence[str]) -> RunInp
             meaning="the other nodes cannot be restored without the snapshot",
             next=(
                 NextStep(
-                    f"runbook validate {shlex.quote(str(plan.file))}",
+                    format_command(t"runbook validate {plan.file}"),
                     "after setting spec.snapshot.from to another place",
                 ),
             ),
@@ -152,7 +152,7 @@ def fill_in_checksums(plan: Plan, inputs: RunInputs, connect: Callable[[RunInput
             reference="snapshot-not-found",
             facts="no host is changed",
             meaning="the run did not start",
-            next=(f"ls -l {shlex.quote(str(plan.snapshot.path.parent))}", preview_command(plan)),
+            next=(format_command(t"ls -l {plan.snapshot.path.parent}"), preview_command(plan)),
         )
     node = plan.snapshot.node
     hash_command = Command(

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import os
-import shlex
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from runbook.base.age_keys import IDENTITY_VARIABLE, read_identities
 from runbook.base.errors import NextStep
+from runbook.base.pasting import format_command
 from runbook.model.plan import Snapshot
 from runbook.operate.snapshots.unavailable import (
     SnapshotUnavailable,
@@ -60,5 +60,5 @@ def load_private_keys(source: Snapshot, snapshot_url: str, recipients_note: str,
                 f"{snapshot_url} is encrypted, and the key file {key_file} ({setting}) cannot be read: "
                 f"{error.strerror}",
                 "correct the path or its permissions",
-                (NextStep(f"ls -l {shlex.quote(str(key_file))}"),),
+                (NextStep(format_command(t"ls -l {key_file}")),),
             ) from error

@@ -14,6 +14,7 @@ from enum import IntEnum
 from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused
+from runbook.base.pasting import format_command
 from runbook.base.references import references
 from runbook.base.text import plural
 from runbook.cluster.identity import ClusterProfile, SetupStage
@@ -84,7 +85,7 @@ class Flawed(Refused):
 
     def __init__(self, name: str, flaw: Flaw) -> None:
         self.flaw = flaw
-        others = f"ls -l {shlex.quote(str(Path(name).parent))}"
+        others = format_command(t"ls -l {Path(name).parent}")
         if "://" in name:
             others = f"runbook snapshot list {shlex.quote(name.rpartition('/')[0])}"
         super().__init__(
@@ -100,7 +101,7 @@ def find_file_flaws(facts: SnapshotFacts) -> Iterator[Flaw]:
     """Yield the flaws that show before the keys are read."""
     if facts.world_readable:
         saw = "it holds every Secret of the cluster, and every user on that machine can read it"
-        yield Flaw(WORLD_READABLE, saw, f"chmod 600 {shlex.quote(str(facts.path))}")
+        yield Flaw(WORLD_READABLE, saw, format_command(t"chmod 600 {facts.path}"))
     if not facts.has_trailer:
         do = "a restore needs spec.snapshot.allowMissingTrailer: true, and only the plan's sha256 can verify it"
         yield Flaw(NO_TRAILER, "it has no checksum at its end, so damage may go unnoticed", do, Use.TRUST)

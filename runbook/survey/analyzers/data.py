@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import timedelta
 from itertools import permutations
 
 from runbook.base.errors import NextStep
+from runbook.base.pasting import format_command
 from runbook.base.text import duration, list_first_few, listed, size, utc
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.hosts.commands import ssh_command
@@ -101,7 +101,7 @@ def renamed_members(facts: Facts) -> Iterator[Problem]:
 def _steps_to_stop_and_restart(facts: Facts, copy: MemberFacts, original: MemberFacts) -> tuple[NextStep, ...]:
     stop = process_of(facts, copy.name).stop_commands
     process = process_of(facts, original.name)
-    restart = (*process.stop_commands, f"systemctl start {shlex.quote(process.unit or KUBELET)}")
+    restart = (*process.stop_commands, format_command(t"systemctl start {process.unit or KUBELET}"))
     steps = ((copy, stop, "stops"), (original, restart, "restarts"))
     return tuple(
         NextStep(ssh_command(member.node, "sh", "-c", "; ".join(lines)), f"{action} etcd on {member.name}")

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Protocol
 
 from runbook import __version__
 from runbook.base.ip_versions import with_port
 from runbook.base.layout import Screen
-from runbook.base.pasting import without_backticks
+from runbook.base.pasting import format_command, without_backticks
 from runbook.base.shell import Script
 from runbook.base.text import columns, duration, plural, printable, visible
 from runbook.model.finding import Finding
@@ -210,7 +209,7 @@ def describe_fetching(plan: RestorePlan) -> str:
         return "built on this machine from a write-ahead log, in unnamed temporary files, then sent to the hosts"
     if plan.snapshot.store:
         return "downloaded, decrypted and checked on this machine, in an unnamed temporary file, then sent to the hosts"
-    command = printable(f"cat {shlex.quote(str(plan.snapshot.path))}")
+    command = printable(format_command(t"cat {plan.snapshot.path}"))
     return f"read from {plan.snapshot.node} with `{command}`, and checked on this machine in an unnamed temporary file"
 
 

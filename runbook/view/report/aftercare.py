@@ -11,7 +11,7 @@ from typing import Any
 from runbook.base import invocation
 from runbook.base.errors import NextStep, format_closing
 from runbook.base.layout import Screen
-from runbook.base.pasting import without_backticks
+from runbook.base.pasting import format_command, without_backticks
 from runbook.base.plain_data import to_plain
 from runbook.base.state_directory import state_path
 from runbook.base.text import listed, plural, printable
@@ -218,7 +218,7 @@ def _growth_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
     if file.exists():
         why = "add those hosts as members again with this plan, which also works after `kubeadm reset`"
         when = "once the hosts of the other control planes answer"
-        yield {"why": why, "on": "", "command": f"runbook run {quote(str(file))}", "when": when}
+        yield {"why": why, "on": "", "command": format_command(t"runbook run {file}"), "when": when}
 
 
 def _find_add_ons(history: RunHistory) -> ClusterAddOns:

@@ -59,7 +59,7 @@ def assert_newer_disk_is_kept(responder: RealDriver) -> None:
         members.kill(responder.lab, host, members.RUIN_DATABASE)
     from_disk, *_ = run_until_refused(responder)["next"]
     with responder.outage("the disk"):
-        responder.paste(from_disk)
+        responder.paste(f"{from_disk} --yes")
     assert_nothing_lost(writer)
     responder.judge("the disk")
     responder.runbook("finish", "--yes")
