@@ -66,6 +66,11 @@ def suspend_command(kubeconfig: str, configuration: str, names: Iterable[str]) -
     return format_policy_patch(kubeconfig, configuration, names, "Ignore")
 
 
+def enforce_command(kubeconfig: str, configuration: str, names: Iterable[str]) -> str:
+    """Return the command that undoes :func:`suspend_command`."""
+    return format_policy_patch(kubeconfig, configuration, names, "Fail")
+
+
 def format_policy_patch(
     kubeconfig: str,
     configuration: str,

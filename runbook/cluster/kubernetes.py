@@ -9,6 +9,8 @@ from runbook.base.ip_versions import with_port
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, parse_digits
 from runbook.cluster.cluster_api import ClusterApiCluster, cluster_in_annotations
 
+GOES_WITH_A_NODE = "its labels, taints and pods"
+"""What `kubectl delete node` deletes too. Each advice to type that command says so."""
 PLACEHOLDER = "runbook/placeholder"
 """The annotation of an object that a salvage has made in the place of a lost one."""
 

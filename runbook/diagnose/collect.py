@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shlex
 import signal
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -181,7 +180,6 @@ def _directory_name(host: str) -> str:
 
 def _no_host_error(subject: Subject, contents: ArchiveContents) -> Refused:
     silent = "\n".join(f"  {describe_silent_host(name, why)}" for name, why in contents.hosts.items())
-    plan = shlex.quote(str(subject.plan.file)) if subject.plan else "RUN"
     return Refused(
         f"no host of {subject.description} could be read, and this machine has no run of this plan:\n{silent}",
         reference="no-host-answers",

@@ -47,8 +47,8 @@ def require_writable(out: Path | None, force: bool) -> None:
             facts=f"{NOTHING_DONE}; {out} is unchanged",
             meaning="the plan may have been edited, so init overwrites it only with --force",
             next=(
-                RepeatCommand.changing({"--force": True}, "overwrites it"),
                 _advise_file(find_free_name(out), "keeps both files"),
+                RepeatCommand.changing({"--force": True}, "overwrites it"),
             ),
         )
     if not os.access(directory, os.W_OK | os.X_OK):

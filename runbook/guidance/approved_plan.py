@@ -118,7 +118,7 @@ def _require_settings_unchanged(run: runs.Run, history: RunHistory) -> None:
         meaning="this file is the run's own copy of its settings; change them only with `runbook resume --plan FILE`",
         next=(
             NextStep(
-                format_command(t"cp {run.plan_path} settings.yaml"),
+                format_command(t"cp -i {run.plan_path} settings.yaml"),
                 "creates settings.yaml; write your settings into it, and read its local commands",
             ),
             f"runbook resume {run.id} --plan settings.yaml",

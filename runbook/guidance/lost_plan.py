@@ -52,15 +52,13 @@ def edited_plan_advice(run: Run, history: RunHistory) -> tuple[str, ...]:
         return restore_step, RepeatCommand.unchanged()
     # Keep the base of the plan's relative paths: otherwise they would name other files.
     base_dir = Path(str(history.header.get("plan_base", "")))
-    copy_path = shlex.quote(
-        str((base_dir if base_dir.is_dir() else Path()) / f"{history.header.get('plan', 'plan')}-edited.yaml")
-    )
+    copy_path = (base_dir if base_dir.is_dir() else Path()) / f"{history.header.get('plan', 'plan')}-edited.yaml"
     return (
-        NextStep(f"cp {shlex.quote(str(run.plan_path))} {copy_path}", "saves your edits, if you need them"),
+        NextStep(format_command(t"cp -i {run.plan_path} {copy_path}"), "saves your edits, if you need them"),
         restore_step,
         RepeatCommand.unchanged(),
         NextStep(
-            f"runbook resume {run.id} --plan {copy_path}",
+            format_command(t"runbook resume {run.id} --plan {copy_path}"),
             "instead of the command above: continues with your edited connection, timeout, verify and notify settings",
         ),
     )
@@ -71,7 +69,8 @@ def _restore_plan_command(run: Run, history: RunHistory) -> str:
     file = Path(str(history.header.get("plan_file", "")))
     if _is_approved(file, history):
         return NextStep(
-            f"cp {quoted_plan_path(history)} {shlex.quote(str(run.plan_path))}", "restores the approved plan"
+            f"cp {quoted_plan_path(history)} {shlex.quote(str(run.plan_path))}",
+            "restores the approved plan, and overwrites any edits",
         )
     node = next(_login_candidates(run, history, file), None)
     if node is None:

@@ -271,5 +271,6 @@ class LocalStore(Store):
             case errno.ENOSPC | errno.EDQUOT:
                 return f"free some space in {self.path} (df -h), or lower spec.keep or spec.follow.keep"
             case errno.EACCES | errno.EPERM | errno.EROFS:
-                return f"let the user that runs this command write to it; to check: {format_command(t'ls -ld {self.path}')}"
+                look = format_command(t"ls -ld {self.path}")
+                return f"let the user that runs this command write to it; to check: {look}"
         return f"check the directory: {format_command(t'ls -l {self.path}')}"

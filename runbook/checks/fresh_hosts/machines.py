@@ -106,7 +106,8 @@ def _find_signs_of_use(target: Target, files: Result, pods: Result, sockets: Res
     if (names := files.out.splitlines()) and not has_own_files:
         do = (
             "if the cluster's hosts still exist, type `runbook triage`; to empty this machine, "
-            "type `kubeadm reset` there"
+            "copy /etc/kubernetes to a safe place, and type `kubeadm reset` there, which deletes the machine's "
+            "certificates, keys, manifests and pods"
         )
         if data := next((name for name in names if name.endswith("/member")), None):
             do = (

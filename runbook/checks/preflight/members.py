@@ -15,7 +15,7 @@ from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATU
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd
 from runbook.cluster.etcd import answering_endpoints
-from runbook.cluster.kubernetes import KubeNode
+from runbook.cluster.kubernetes import GOES_WITH_A_NODE, KubeNode
 from runbook.cluster.member_questions import all_statuses_question
 from runbook.hosts.commands import is_member
 from runbook.model import check_ids
@@ -230,8 +230,10 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
             key = "spec.nodes" if plan.is_stacked else "spec.nodes, or to spec.controlPlane.hosts if it has no member"
             delete = format_command(t"kubectl delete node {stranger.name}")
             do = TriageAdvice(
-                f"add the node to {key}; if its host no longer exists: {delete}",
-                f"bring it back, and name it with --host; if it is gone or was reset: {delete}",
+                f"add the node to {key}; delete it, with {GOES_WITH_A_NODE}, "
+                f"only if its host no longer exists: {delete}",
+                f"bring it back, and name it with --host; delete it, with {GOES_WITH_A_NODE}, "
+                f"only if it is gone or was reset: {delete}",
             )
             report = self.blocks if stranger.ready else self.predicts
             yield report("", f"the control-plane node {stranger.name} ({readiness}) is not in the plan", do)

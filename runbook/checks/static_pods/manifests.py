@@ -187,7 +187,7 @@ def _advise_on_duplicates(
     ``duplicates`` has the component that each one runs, by the file's name.
     """
     programs = programs_by_name(files, plan.pod_services(node))
-    move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{name}" for name in duplicates), "/root/")
+    move = ssh_command(node, "mv", "-b", *(f"{node.paths.manifests}/{name}" for name in duplicates), "/root/")
     do = f"move each such file to another directory: {move}"
     if renamed_manifests := [
         name for name, program in programs.items() if name not in COMPONENTS_BY_FILE and program in duplicates.values()

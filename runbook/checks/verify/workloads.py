@@ -17,6 +17,7 @@ from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import etcd, kubernetes, node_listing
 from runbook.cluster.clients import kubectl, kubectl_words
+from runbook.cluster.kubernetes import GOES_WITH_A_NODE
 from runbook.cluster.tools import with_crictl
 from runbook.hosts.commands import (
     is_api_host,
@@ -144,7 +145,7 @@ class NodesReady(ClusterCheck, id="NodesReady"):
             saw = f"these nodes are not Ready, and runbook did not see them working before the run either: {excused}"
             do = (
                 f"check the nodes that are not Ready: {excused}; if a node comes back, restart its kubelet; "
-                "if it is gone for good, delete it with `kubectl delete node NAME`"
+                f"if it is gone for good, `kubectl delete node NAME` deletes it, with {GOES_WITH_A_NODE}"
             )
             yield replace(self.warns("", saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE_SECONDS, retry_pause=pause)
 
@@ -155,7 +156,10 @@ class NodesReady(ClusterCheck, id="NodesReady"):
         kubeconfig = plan.api_hosts[0].paths.kubeconfig
         delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", kubeconfig))
         join = "with the cluster's installer" if plan.runs_as.etcd_unit else "kubeadm join --control-plane"
-        do = f"if {listed(gone)} will not be back: {delete}; then join new ones: {join}"
+        do = (
+            f"if {listed(gone)} will not be back, delete each Node, with {GOES_WITH_A_NODE}: {delete}; "
+            f"then join new ones: {join}"
+        )
         addresses = {
             node.name: node.internal for node in nodes if node.name in gone and parse_ip_address(node.internal)
         }

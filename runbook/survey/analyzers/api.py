@@ -182,12 +182,15 @@ def _judge_write(
         return refused
     if failed := admission.FAILED_CALL.search(error):
         configurations = [hook.configuration for hook in requests.fail_closed if hook.name == failed[1]]
-        commands = (
-            shlex.split(admission.suspend_command(kubeconfig, configuration, [failed[1]]))
+        notes = {
+            admission.suspend_command: "lets requests pass without the webhook's checks",
+            admission.enforce_command: "once the webhook answers: makes its checks binding again",
+        }
+        steps = tuple(
+            NextStep(ssh_command(host.place, *shlex.split(patch(kubeconfig, configuration, [failed[1]]))), note)
             for configuration in configurations
+            for patch, note in notes.items()
         )
-        note = "lets requests pass without the webhook's checks; set Fail again afterwards"
-        steps = tuple(NextStep(ssh_command(host.place, *words), note) for words in commands)
         return causes.WEBHOOK_FAILS.report("", evidence + error[failed.start() :], steps=steps)
     if re.search(causes.ADMIN_FORBIDDEN.pattern, error):
         evidence = f"{posixpath.basename(kubeconfig)} on {host.name} has no rights: {error}"

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from runbook.base.pasting import format_command
+from runbook.cluster.kubernetes import GOES_WITH_A_NODE
 from runbook.cluster.repair_files import RESET_ADVICE
 from runbook.model.repair import Repair
 from runbook.model.repairs import Add, Fence, Remove, Renew, Replace
@@ -240,4 +241,5 @@ def _advise_on_successor(situation: Situation, member: MemberFacts) -> str:
         return f"install etcd and its certificates on a host in the place of {host}, and write a repair with `add`"
     if situation.process(member).lacks_settings or not member.started:
         return f"to make {host} a control plane again, use triage or {JOIN_COMMAND}, but only after {RESET_ADVICE}"
-    return f"type `kubectl delete node {shlex.quote(member.name)}`, and add a new host with {JOIN_COMMAND}"
+    delete = format_command(t"kubectl delete node {member.name}")
+    return f"type `{delete}`, which also deletes {GOES_WITH_A_NODE}, and add a new host with {JOIN_COMMAND}"

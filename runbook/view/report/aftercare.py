@@ -58,7 +58,7 @@ from runbook.undelete.note_ids import (
 )
 from runbook.view.preview.changed_objects import describe_namespaces
 from runbook.view.preview.follow_up import ClusterAddOns, describe_task, find_api_host, list_follow_up_tasks
-from runbook.view.report import attempts, data_loss, edit_tasks, hazard_tasks, other_ca
+from runbook.view.report import attempts, data_loss, edit_tasks, hazard_tasks, other_ca, webhook_tasks
 from runbook.view.report.loss_text import describe_loss
 from runbook.view.report.lost_work import list_lost_work
 
@@ -102,6 +102,7 @@ def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, 
         *own_steps.manual_tasks(history, plan),
         *_salvage_tasks(history),
         *hazard_tasks.list_tasks(history, api_host),
+        *webhook_tasks.list_tasks(history, api_host),
         *other_ca.list_tasks(history, plan),
         *always,
         *_growth_tasks(history),

@@ -433,7 +433,7 @@ def test_a_resume_takes_changed_settings_from_a_copy_of_the_edited_plan(responde
     typed = responder.runbook("rollback", run.id, "--without", "m3", code=2)
     copy = responder.home / "fake-edited.yaml"
     assert [line.partition("   #")[0] for line in typed.next] == [
-        f"cp {run.plan_path} {copy}",
+        f"cp -i {run.plan_path} {copy}",
         f"cp {responder.quoted} {run.plan_path}",
         f"runbook rollback {run.id} --without m3",
         f"runbook resume {run.id} --plan {copy}",

@@ -584,7 +584,7 @@ def test_bad_usage(responder: DiscoveryDriver, args: list[str], monkeypatch: pyt
         ),
         pytest.param(
             [*ALL, "-o", "etcd.db"],
-            "runbook init {all} -o etcd.db --identity-file {home}/key --force",
+            "runbook init {all} -o etcd-2.db --identity-file {home}/key",
             id="the output exists",
         ),
         pytest.param(

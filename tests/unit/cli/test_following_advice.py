@@ -1,0 +1,391 @@
+"""Each refusal and each halt advises a command that gets further, once the user has done what its note asks."""
+
+from __future__ import annotations
+
+import errno
+import re
+import shlex
+import subprocess
+from dataclasses import replace
+from unittest import mock
+
+import pytest
+
+from runbook.model.finding import Finding, Severity
+from runbook.model.transport import HOST_LOCK_PATH
+from runbook.procedures.replay import replay_run
+from runbook.runs.directory import all_runs
+from tests.support.colleagues import Colleagues
+from tests.support.driver.fake import FakeDriver
+from tests.support.fake.machine import MANIFEST
+from tests.support.manifest_edits import edit
+from tests.support.own_steps_team import pause, step
+from tests.support.staging import interrupt_staging
+from tests.support.waiting_cluster import WaitingCluster
+from tests.unit.cli.test_commands import break_rm
+from tests.unit.operate.test_revival import halt_before, list_kinds_of_data, put_back, swap_only
+
+pytestmark = pytest.mark.slow
+
+LOCAL_PROGRAMS = ("cp", "df", "ls")
+"""The tests run these as printed. They run no `ssh`, because the fake hosts have the addresses of real ones."""
+RESTORED, OLD = {"the plan's snapshot"}, {"old"}
+NOT_READY = Finding("Nodes", "m1", Severity.BLOCKS, "2 of 3 nodes are ready", "wait")
+
+
+@pytest.fixture
+def responder(tmp_path, monkeypatch):
+    return FakeDriver(tmp_path, monkeypatch)
+
+
+@pytest.fixture
+def cluster(responder):
+    return WaitingCluster(responder)
+
+
+def reference_of(typed):
+    return "".join(re.findall(r"^Reference: +(\S+)", typed.stderr, re.MULTILINE)[-1:])
+
+
+def refuse(responder, reference, *words):
+    """Type a command that must end with this reference."""
+    typed = responder.runbook(*words, code=None)
+    assert reference_of(typed) == reference, typed.stderr
+    return typed
+
+
+def follow(responder, refused, *, until="", **placeholders):
+    """Type the advice up to its first `runbook` command, which must succeed, or end with the reference ``until``.
+
+    A command that only lacks a terminal for its question is confirmed in the way that it advises.
+    """
+    for advice in refused.next:
+        program, *words = (placeholders.get(word, word) for word in shlex.split(advice.command))
+        if program == "runbook":
+            typed = responder.runbook(*words, code=None)
+            if reference_of(typed) == "no-terminal":
+                return follow(responder, typed, until=until)
+            assert reference_of(typed) == until, f"{advice}\n{typed.stderr}"
+            assert until or typed.returncode == 0
+            return typed
+        if program in LOCAL_PROGRAMS:
+            subprocess.run([program, *words], stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    raise AssertionError(f"no runbook command is advised:\n{refused.stderr}")
+
+
+def run_words(responder, *options):
+    return "run", responder.plan_path, "--yes", *options
+
+
+def data_of(responder):
+    return list_kinds_of_data(responder.world)
+
+
+def history():
+    return replay_run(all_runs()[0])
+
+
+# The refusals that guard data.
+
+
+def test_a_rollback_that_discards_writes(responder):
+    responder.restore()
+    follow(responder, refuse(responder, "consent-needed", "rollback"))
+    assert data_of(responder) == OLD
+
+
+def test_a_rollback_that_discards_writes_keeps_the_users_choices(responder):
+    responder.restore()
+    responder.silent = {"m3"}
+    follow(responder, refuse(responder, "consent-needed", "rollback", "--without", "m3", "--from", "m2"))
+    assert history().generation.source_host == "m2"
+
+
+def test_a_return_that_discards_writes(responder):
+    responder.restore()
+    responder.runbook("rollback", "--discard-writes")
+    follow(responder, refuse(responder, "consent-needed", "rollback", "--to-restored"))
+    assert data_of(responder) == RESTORED
+
+
+def test_old_data_that_is_older_than_the_snapshot(responder):
+    responder.restore()
+    responder.patch.setattr("runbook.procedures.kept_data.read_restored_revision", lambda *_: 10**12)
+    follow(responder, refuse(responder, "rollback-refused", "rollback", "--discard-writes"))
+    assert data_of(responder) == OLD
+
+
+def test_old_data_with_uncertain_entries(responder):
+    responder.restore()
+    responder.world.logs_lost = {"m2", "m3"}
+    responder.world.committed = responder.world.applied = responder.world.committed - 1
+    follow(responder, refuse(responder, "rollback-refused", "rollback", "--discard-writes"))
+    assert data_of(responder) == OLD
+
+
+def test_a_source_that_the_run_lacks(responder):
+    responder.restore()
+    follow(responder, refuse(responder, "rollback-source", "rollback", "--discard-writes", "--from", "m9"))
+    assert data_of(responder) == OLD
+
+
+def test_a_cluster_that_came_back_during_the_outage(responder, cluster):
+    halt_before(cluster, "SwapData")
+    put_back(responder.world)
+    refused = refuse(responder, "more-at-stake", "resume")
+    cluster.agrees = 1
+    cluster.give_a_terminal()
+    follow(responder, refused)
+    assert data_of(responder) == RESTORED
+
+
+def test_a_member_that_has_swapped_back_while_the_others_served(responder, cluster):
+    halt_before(cluster, "StartEtcd")
+    with swap_only(["m1"], "undo"):
+        responder.runbook("rollback", code=130)
+    put_back(responder.world)
+    follow(responder, follow(responder, refuse(responder, "consent-needed", "rollback"), until="data-was-served"))
+    assert data_of(responder) == OLD
+
+
+def test_the_last_copy_of_the_snapshot(responder, cluster):
+    interrupt_staging(responder, lacking="m1")
+    cluster.source.write_text("another")
+    refused = refuse(responder, "last-copy", "resume")
+    cluster.source.write_text("s")
+    follow(responder, refused)
+    assert data_of(responder) == RESTORED
+
+
+def test_a_digest_of_another_run(responder):
+    refused = refuse(responder, "digest-differs", "run", responder.plan_path, "--approve", "0123456789ab")
+    *_, digest = re.findall(r"[0-9a-f]{12,}", follow(responder, refused).stdout)
+    responder.runbook("run", responder.plan_path, "--approve", digest)
+
+
+def test_finish_before_the_end(responder, cluster):
+    halt_before(cluster, "StartEtcd")
+    follow(responder, refuse(responder, "run-not-finished", "finish", "--yes"))
+    assert history().status == "complete"
+
+
+def test_finish_of_an_unverified_run(responder):
+    responder.findings["verify"] = [NOT_READY]
+    responder.restore(code=7)
+    refused = refuse(responder, "run-not-finished", "finish", "--yes")
+    responder.findings["verify"] = []
+    follow(responder, refused)
+    assert history().status == "complete"
+
+
+def test_finish_before_a_node_has_caught_up(responder):
+    responder.silent = {"m3"}
+    responder.restore("--without", "m3")
+    refused = refuse(responder, "absent-node-behind", "finish", "--yes")
+    responder.silent = set()
+    follow(responder, refused)
+    assert not history().absent
+
+
+def test_finish_while_a_host_is_silent(responder):
+    responder.restore()
+    responder.silent = {"m3"}
+    refused = refuse(responder, "cluster-not-serving", "finish", "--yes")
+    responder.silent = set()
+    follow(responder, refused)
+    assert history().closed
+
+
+def test_finish_that_cannot_remove_a_file(responder):
+    responder.findings["verify"] = [NOT_READY]
+    responder.restore(code=7)
+    m2 = responder.world.hosts["m2"]
+    with mock.patch.dict(m2.programs), mock.patch.dict(m2.own_programs):
+        break_rm(responder, "m2")
+        halted = refuse(responder, "removal-incomplete", "finish", "--accept", "--yes")
+        refused = refuse(responder, "removal-begun", "rollback", "--discard-writes")
+    assert refused.next[0].verb == "finish"
+    follow(responder, halted)
+    assert history().closed
+
+
+def test_a_changed_manifest(responder):
+    responder.restore()
+    m2 = responder.world.hosts["m2"]
+    edit(m2, "kube-scheduler.yaml")
+    refused = refuse(responder, "manifest-changed", "rollback", "--discard-writes")
+    m2.put(f"{m2.node.paths.manifests}/kube-scheduler.yaml", MANIFEST.format(name="kube-scheduler.yaml"))
+    follow(responder, refused)
+    assert data_of(responder) == OLD
+
+
+def test_an_edited_plan(responder, cluster):
+    halt_before(cluster, "StartEtcd")
+    plan = all_runs()[0].plan_path
+    plan.write_text(plan.read_text() + "# edited\n")
+    follow(responder, refuse(responder, "run-plan-edited", "rollback"))
+    assert data_of(responder) == OLD
+    assert "# edited" in next(responder.home.glob("*-edited.yaml")).read_text()
+
+
+def test_a_missing_plan(responder):
+    responder.restore().plan_path.unlink()
+    follow(responder, refuse(responder, "run-plan-missing", "finish", "--yes"))
+    assert history().closed
+
+
+def test_a_full_disk_does_not_turn_a_rollback_into_a_resume(responder, cluster):
+    halt_before(cluster, "StartEtcd")
+    with mock.patch("os.fsync", side_effect=OSError(errno.ENOSPC, "No space left on device")):
+        refused = refuse(responder, "journal-unwritable", "rollback")
+    follow(responder, refused)
+    assert data_of(responder) == OLD
+
+
+# Other refusals and halts.
+
+
+@pytest.mark.parametrize("function", ["run.prepare_run", "rollback.own_run.select_run"])
+def test_a_full_disk_before_a_run(responder, function):
+    words = run_words(responder)
+    if function.startswith("rollback"):
+        responder.restore()
+        words = ("rollback", "--discard-writes")
+    with mock.patch(f"runbook.cli.{function}", side_effect=OSError(errno.ENOSPC, "No space left on device")):
+        refused = refuse(responder, "local-disk-full", *words)
+    follow(responder, refused)
+
+
+def test_a_full_disk_during_a_run(responder):
+    full = OSError(errno.ENOSPC, "No space left on device", str(responder.home / "download"))
+    with mock.patch("runbook.operate.operation.EtcdOperation.prepare_for", side_effect=full):
+        halted = refuse(responder, "local-disk-full", *run_words(responder))
+    assert (halted.returncode, halted.next[0].command) == (4, f"df -h {responder.home}")
+    follow(responder, halted)
+
+
+def test_no_terminal(responder):
+    words = ("run", responder.plan_path, "--pause-at", "before-outage")
+    follow(responder, follow(responder, refuse(responder, "no-terminal", *words), until="paused"))
+    assert data_of(responder) == RESTORED
+
+
+def test_a_declined_resume_keeps_its_pause(responder, cluster):
+    responder.restore("--pause-at", "before-outage", code=4)
+    cluster.write()
+    cluster.give_a_terminal()
+    refused = refuse(responder, "not-confirmed", "resume", "--pause-at", "before-controllers")
+    cluster.agrees = 9
+    follow(responder, refused, until="paused")
+
+
+def test_a_failing_check_keeps_the_pause(responder):
+    responder.findings["preflight"] = [replace(NOT_READY, check="DiskSpace")]
+    refused = refuse(responder, "checks-failed", *run_words(responder, "--pause-at", "before-outage"))
+    responder.findings["preflight"] = []
+    follow(responder, follow(responder, refused), until="paused")
+
+
+def test_an_unknown_check(responder):
+    follow(responder, refuse(responder, "ignore-check", *run_words(responder, "--ignore-check", "nothing")))
+
+
+def test_a_missing_key(responder):
+    (responder.home / "key").unlink()
+    refused = refuse(responder, "login-files-missing", *run_words(responder))
+    (responder.home / "key").touch()
+    follow(responder, follow(responder, refused))
+    assert data_of(responder) == RESTORED
+
+
+def test_another_runs_lock(responder):
+    first = responder.restore()
+    for host in responder.world.hosts.values():
+        host.put(HOST_LOCK_PATH, f'{{"run": "{first.id}", "holder": "eve@laptop", "since": "2026-04-09T14:00:00Z"}}\n')
+    assert first.id in follow(responder, refuse(responder, "run-locked", *run_words(responder))).stdout
+
+
+def test_an_interruption(responder, cluster):
+    with mock.patch("runbook.operate.operation.EtcdOperation.prepare_for", side_effect=KeyboardInterrupt):
+        halted = refuse(responder, "interrupted", *run_words(responder))
+    follow(responder, halted)
+    assert data_of(responder) == RESTORED
+
+
+def test_a_failed_verification(responder):
+    responder.findings["verify"] = [NOT_READY]
+    halted = refuse(responder, "not-verified", *run_words(responder))
+    responder.findings["verify"] = []
+    follow(responder, halted)
+    assert history().status == "complete"
+
+
+@pytest.mark.parametrize("words", [("resume",), ("rollback",)])
+def test_a_silent_host_during_the_outage(responder, cluster, words):
+    halt_before(cluster, "StartEtcd")
+    responder.silent = {"m2"}
+    halted = responder.runbook(*words, code=4)
+    responder.silent = set()
+    follow(responder, halted)
+    assert data_of(responder) == (RESTORED if words == ("resume",) else OLD)
+
+
+def test_a_silent_host_before_a_late_rollback(responder):
+    responder.restore()
+    responder.silent = {"m2"}
+    halted = responder.runbook("rollback", "--discard-writes", "--from", "m3", code=4)
+    responder.silent = set()
+    follow(responder, halted)
+    assert history().generation.source_host == "m3"
+
+
+def test_an_absent_node_that_is_still_silent(responder):
+    responder.silent = {"m3"}
+    responder.restore("--without", "m3")
+    halted = refuse(responder, "absent-node-silent", "resume")
+    responder.silent = set()
+    follow(responder, halted)
+    assert not history().absent
+
+
+@pytest.mark.parametrize("option", ["--without", "--accept-manifest"])
+def test_an_unknown_node(responder, cluster, option):
+    halt_before(cluster, "StartEtcd")
+    follow(responder, refuse(responder, "node-unknown", "resume", option, "m9"))
+
+
+def test_nothing_to_return_to(responder, cluster):
+    halt_before(cluster, "StartEtcd")
+    responder.runbook("rollback")
+    follow(responder, refuse(responder, "nothing-to-resume", "resume", all_runs()[0].id))
+    follow(responder, refuse(responder, "nothing-to-return-to", "rollback", all_runs()[0].id, "--to-restored"))
+    assert data_of(responder) == RESTORED
+
+
+def test_a_pause_that_has_passed(responder, cluster):
+    halt_before(cluster, "StartEtcd")
+    follow(responder, follow(responder, refuse(responder, "step-option", "resume", "--pause-at", "before-outage")))
+    assert data_of(responder) == RESTORED
+
+
+def test_a_colleagues_run(tmp_path, monkeypatch):
+    team = Colleagues(tmp_path, monkeypatch)
+    team.write(step("a"), pause("before-outage"))
+    team.restore(code=4)
+    team.use_machine("colleague")
+    look = follow(team, refuse(team, "run-locked", "resume", team.plan_path))
+    adopted = follow(team, look)
+    follow(team, adopted)
+    assert data_of(team) == RESTORED
+
+
+def test_an_adoption_while_no_host_answers(tmp_path, monkeypatch):
+    team = Colleagues(tmp_path, monkeypatch)
+    team.write(pause("before-outage"))
+    team.restore(code=4)
+    team.use_machine("colleague")
+    team.silent = {"m1", "m2", "m3"}
+    refused = refuse(team, "no-host-answers", "adopt", team.plan_path)
+    team.silent = set()
+    follow(team, refused)
+    assert history().pause
