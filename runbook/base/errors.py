@@ -7,7 +7,7 @@ halted part-way, 6 another run has locked a host, 7 restored but not verified, 8
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Self, TypedDict
 
 from runbook.base import invocation, typed_command
@@ -49,9 +49,9 @@ class NextStep(str):
         return NextStep(str(typed_command.parse(self.command).adding(additions)), note)
 
     def with_typed_options(self) -> NextStep:
-        """Return this step with the user's options too, if it has the verb that the user has typed."""
+        """Return this step with the user's options too, if it does the same to the same run as the typed command."""
         typed = typed_command.current()
-        if not self.verb or self.verb != typed.verb:
+        if not self.verb or self.verb != typed.verb or isinstance(self, RepeatCommand):
             return self
         return NextStep(str(typed.with_options_of(typed_command.parse(self.command))), self.note)
 
@@ -82,6 +82,14 @@ class RepeatCommand(NextStep):
     def with_verb(cls, verb: str, changes: Changes = frozendict(), note: str = "") -> NextStep:
         """Return another verb's command. It keeps each typed option and argument that this verb takes too."""
         return cls(str(typed_command.current().with_verb(verb, changes)), note)
+
+
+def with_typed_options(steps: Iterable[NextStep]) -> tuple[NextStep, ...]:
+    """Give the user's options to the steps that a run's journal advises. Steps that then equal an earlier one go."""
+    by_command: dict[str, NextStep] = {}
+    for step in map(NextStep.with_typed_options, steps):
+        by_command.setdefault(step.command, step)
+    return tuple(by_command.values())
 
 
 def format_closing(facts: str, meaning: str, next: Sequence[NextStep], screen: Screen | None = None) -> list[str]:

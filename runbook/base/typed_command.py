@@ -28,6 +28,7 @@ class Option:
 
     name: str
     value_count: int
+    is_repeated: bool
 
 
 @dataclass(frozen=True)
@@ -106,9 +107,20 @@ class TypedCommand:
         return self._without_consent()._with_further(_spell(additions, self._syntax))
 
     def with_options_of(self, other: TypedCommand) -> TypedCommand:
-        """Return the command with the options of another command of the same verb."""
-        further = [part for part in other._parts if part.is_option and part not in self._parts]
-        return self._without_consent()._with_further(further) if further else self
+        """Return this command with the other's options too; just the other if it has another purpose."""
+        if self._purpose != other._purpose:
+            return other
+        further = [part for part in other._parts if part not in self._parts]
+        if not further:
+            return self
+        repeated = {option.name for option in self._syntax.options.values() if option.is_repeated}
+        replaced = dict.fromkeys(part.name for part in further if part.name not in repeated)
+        return self.changing(replaced)._with_further(further)
+
+    @property
+    def _purpose(self) -> tuple[str, set[_Part]]:
+        """The verb, the run or the plan, and the direction of a rollback."""
+        return self.verb, {part for part in self._parts if not part.is_option or part.name == "--to-restored"}
 
     def with_verb(self, other_verb: str, changes: Changes) -> TypedCommand:
         """Return another verb's command, with those of the typed options and arguments that it takes too."""

@@ -29,7 +29,7 @@ def find_verb(root: click.Group, words: Sequence[str]) -> tuple[tuple[str, ...],
 def _describe(command: click.Command) -> Syntax:
     arguments = [parameter for parameter in command.params if isinstance(parameter, click.Argument)]
     options = {
-        spelling: Option(option.opts[0], 0 if option.is_flag else option.nargs)
+        spelling: Option(option.opts[0], 0 if option.is_flag else option.nargs, option.multiple)
         for option in command.params
         if isinstance(option, click.Option)
         for spelling in (*option.opts, *option.secondary_opts)

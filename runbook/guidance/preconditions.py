@@ -15,7 +15,7 @@ from enum import StrEnum
 
 from runbook import __version__
 from runbook.base import formats
-from runbook.base.errors import NextStep, UsageError
+from runbook.base.errors import NextStep, UsageError, with_typed_options
 from runbook.guidance import next_steps, repairs, run_commands
 from runbook.guidance.lost_plan import plan_arguments
 from runbook.model.absent_nodes import require_all_fresh_hosts
@@ -172,7 +172,7 @@ def needs_consent(history: RunHistory, data_to_restore: str) -> bool:
 
 def _consent_needed_error(history: RunHistory, run_id: str) -> UsageError:
     sentences = next_steps.describe_from_journal(history, run_id)
-    rollback_commands = [step for step in sentences["next"] if step.verb == "rollback"]
+    rollback_commands = with_typed_options(step for step in sentences["next"] if step.verb == "rollback")
     sentences["next"] = (
         *rollback_commands,
         *(step for step in sentences["next"] if step.verb not in ("rollback", "report")),

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Sequence
 
 from runbook.base.errors import NextStep
-from runbook.base.pasting import Prose
+from runbook.base.pasting import Prose, format_command
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.cluster import admission
@@ -17,7 +17,7 @@ from runbook.guidance.before_the_run import had_no_data, has_no_way_back, hosts_
 from runbook.guidance.lost_plan import plan_arguments, quoted_plan_path
 from runbook.guidance.outage import may_have_second_cluster
 from runbook.model import check_ids
-from runbook.model.command_lines import accept_arguments, ignore_arguments
+from runbook.model.command_lines import accept_arguments
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.plan import Paths
 from runbook.model.reason import BUMP_TOO_SMALL, MORE_AT_STAKE, NEWER_WRITES
@@ -228,12 +228,14 @@ def _stuck_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
 
 
 def new_run_advice(history: RunHistory) -> tuple[NextStep, ...]:
-    """Return the dry run and the run that start this one anew, with its options."""
-    arguments = " ".join([plan_arguments(history), *(f"--without {name}" for name in history.absent)])
-    if history.ignored_checks:
-        arguments += f" {shlex.join(ignore_arguments(history.ignored_checks))}"
-    run_command = f"runbook run {arguments} {shlex.join(own_steps.step_options_of(history))}".rstrip()
-    return NextStep(f"runbook preview --check {arguments}"), NextStep(run_command)
+    """Return the dry run and the run that start this one anew, with the options that its journal has."""
+    options = {"--without": list(history.absent), "--ignore-check": list(history.ignored_checks)}
+    arguments = format_command(t"{plan_arguments(history):shell} {options}")
+    step_options = own_steps.step_options_of(history)
+    run = NextStep(format_command(t"runbook run {arguments:shell} {step_options}"))
+    if step_options:  # `preview` lacks these options, so its advice would lose them
+        return run.replacing({"--dry-run": True}), run
+    return NextStep(f"runbook preview --check {arguments}"), run
 
 
 def _unfinished_rollback_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:

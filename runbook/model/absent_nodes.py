@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from runbook.base.errors import NextStep, UsageError
+from runbook.base.errors import NextStep, RepeatCommand, UsageError
 from runbook.base.pasting import Prose
 from runbook.base.text import plural
 from runbook.model.command_lines import advise_after_lost_quorum
@@ -71,12 +71,13 @@ def _require_known_members(plan: Plan, names: Sequence[str]) -> None:
     member_names = [node.name for node in plan.members]
     unknown_names = [name for name in names if name not in member_names]
     if unknown_names:
+        corrected = [*(name for name in names if name in member_names), "NODE"]
         raise UsageError(
             f"--without {unknown_names[0]}: the plan has no node of that name, only {', '.join(member_names)}",
             reference="node-unknown",
             facts="nothing was changed",
             meaning="--without takes the name of a node, as in spec.nodes",
-            next=(Prose(f"the same command with one of {', '.join(member_names)}"),),
+            next=(RepeatCommand.changing({"--without": corrected}, f"NODE: one of {', '.join(member_names)}"),),
         )
 
 

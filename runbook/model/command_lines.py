@@ -126,11 +126,6 @@ def accept_arguments(hosts: Iterable[str]) -> list[str]:
     return [word for host in hosts for word in ("--accept-manifest", host)]
 
 
-def ignore_arguments(references: Iterable[str]) -> list[str]:
-    """Return the options that ignore these checks."""
-    return [word for reference in references for word in ("--ignore-check", reference)]
-
-
 def step_arguments(pause_at: Sequence[str], skip: Sequence[str]) -> list[str]:
     """Return the options that pause a run at these points, and skip the steps with these names."""
     arguments = []

@@ -149,6 +149,8 @@ def _report_session(session: Session, procedure: Procedure, progress: ProgressVi
             deleted_copies.record_run_outcome(plan, history)
         point_in_time_copy.release_if_unneeded(history)
         regrow_plan.write_rejoin_plan(run, history, plan)
+        if failure and session.command == "rollback":  # the journal has its options only once it has chosen the data
+            failure.next = tuple(step.with_typed_options() for step in failure.next)
         if isinstance(failure, Refused | Halted):
             _advise_past_checks(failure, session, history)
         view.stop(failure, history)
@@ -252,7 +254,7 @@ def _unexpected_error(error: Exception, run: Run, journal: Journal) -> RunbookEr
     sentences = next_steps.describe_situation(replay(journal.lines), run.id)
     if full_disk.is_full_disk(error):
         message, look = full_disk.describe(error)
-        sentences["next"] = (look, *(step.with_typed_options() for step in sentences["next"]))
+        sentences["next"] = (look, *sentences["next"])
         return Halted(message, reference="local-disk-full", **sentences)
     report = crash_log.write_report(error) or run.path / "debug.log"
     return RunbookError(

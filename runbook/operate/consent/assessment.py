@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 
 from runbook.base.clock import RealClock
-from runbook.base.errors import Interrupted, TerminalClosed, UsageError
+from runbook.base.errors import Interrupted, TerminalClosed, UsageError, with_typed_options
 from runbook.guidance import next_steps, stakes
 from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.model.plan import Plan
@@ -72,7 +72,7 @@ def ask_before_continuing(
         sentences = next_steps.describe_from_journal(history, history.run_id)
         error.facts = sentences["facts"]
         error.meaning = sentences["meaning"]
-        error.next = tuple(step.with_typed_options() for step in sentences["next"])
+        error.next = with_typed_options(sentences["next"])
         raise
 
 

@@ -159,7 +159,7 @@ def test_the_last_copy_of_the_snapshot(responder, cluster):
 
 def test_a_digest_of_another_run(responder):
     refused = refuse(responder, "digest-differs", "run", responder.plan_path, "--approve", "0123456789ab")
-    *_, digest = re.findall(r"[0-9a-f]{12,}", follow(responder, refused).stdout)
+    *_, digest = re.findall(r"[0-9a-f]{64}", follow(responder, refused).stdout)
     responder.runbook("run", responder.plan_path, "--approve", digest)
 
 
@@ -236,7 +236,7 @@ def test_a_missing_plan(responder):
 
 def test_a_full_disk_does_not_turn_a_rollback_into_a_resume(responder, cluster):
     halt_before(cluster, "StartEtcd")
-    with mock.patch("os.fsync", side_effect=OSError(errno.ENOSPC, "No space left on device")):
+    with mock.patch("runbook.runs.journal.write_all", side_effect=OSError(errno.ENOSPC, "No space left on device")):
         refused = refuse(responder, "journal-unwritable", "rollback")
     follow(responder, refused)
     assert data_of(responder) == OLD
@@ -351,7 +351,7 @@ def test_an_absent_node_that_is_still_silent(responder):
 @pytest.mark.parametrize("option", ["--without", "--accept-manifest"])
 def test_an_unknown_node(responder, cluster, option):
     halt_before(cluster, "StartEtcd")
-    follow(responder, refuse(responder, "node-unknown", "resume", option, "m9"))
+    follow(responder, refuse(responder, "node-unknown", "resume", option, "m9"), NODE="m3")
 
 
 def test_nothing_to_return_to(responder, cluster):
@@ -384,8 +384,10 @@ def test_an_adoption_while_no_host_answers(tmp_path, monkeypatch):
     team.write(pause("before-outage"))
     team.restore(code=4)
     team.use_machine("colleague")
-    team.silent = {"m1", "m2", "m3"}
+    for host in team.world.hosts.values():
+        host.reachable = False
     refused = refuse(team, "no-host-answers", "adopt", team.plan_path)
-    team.silent = set()
+    for host in team.world.hosts.values():
+        host.reachable = True
     follow(team, refused)
     assert history().pause

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.base.errors import RepeatCommand
+from runbook.base.errors import NextStep, RepeatCommand
 from runbook.base.pasting import format_command
 from tests.support.driver.base import TypedCommand
 from tests.support.driver.in_process import pretend_typed
@@ -73,3 +73,18 @@ def test_every_value_of_a_printed_command_is_quoted() -> None:
 def test_the_driver_notices_a_printed_command_that_cannot_be_typed(output) -> None:
     with pytest.raises(AssertionError, match="cannot be typed"):
         TypedCommand((), 0, output, "")
+
+
+@pytest.mark.parametrize(
+    ("advised", "merged"),
+    [
+        ("rollback r1", "rollback r1 --from m3 --without m1 --yes"),
+        ("rollback r1 --from m2 --without m4", "rollback r1 --without m1 --from m2 --without m4"),
+        ("rollback r1 --to-restored", "rollback r1 --to-restored"),
+        ("rollback r2", "rollback r2"),
+        ("resume r1", "resume r1"),
+    ],
+)
+def test_advice_from_the_journal_gets_the_typed_options_only_for_the_same_purpose(advised, merged) -> None:
+    pretend_typed("rollback", "r1", "--from", "m3", "--without", "m1", "--yes")
+    assert NextStep(f"runbook {advised}").with_typed_options() == f"runbook {merged}"

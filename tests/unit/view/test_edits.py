@@ -11,11 +11,13 @@ from runbook.checks.edit_choice import choose_edits_for
 from runbook.checks.hazard_findings import warn_of_hazard
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.protection import Protection, correct_for_edits
+from runbook.comparison.count import LossCount
 from runbook.comparison.hazards import HAZARDS
 from runbook.members import replaced_objects
 from runbook.model.plan import FreshHosts, Snapshot, Verify
 from runbook.procedures.registry import procedure_for_plan
 from runbook.procedures.replay import replay
+from runbook.view import status
 from runbook.view.preview import consent
 from runbook.view.report import aftercare
 from runbook.view.report.data_loss import find_run_loss, predict_loss
@@ -170,6 +172,15 @@ def test_many_cron_jobs_do_not_flood_the_screen():
     history = replay_restore(choose(*sides))
     assert len(list_tasks(history, "after-edit")) == 50
     assert "".join(aftercare.format_tasks_and_warnings(history, PLAN)).count("--from=cronjob/") == 5
+    shown = status.format_status(status.document(history.lines, history, plan=PLAN), history)
+    assert shown.count("--from=cronjob/") == 5
+
+
+def test_the_report_calls_no_protected_job_a_hazard():
+    named = {"jobs": {"count": 1, "names": [JOB]}}
+    history = replay_restore(choose(BEFORE, SINCE))
+    history.loss = LossCount.from_stored({"created": 0, "changed": 1, "deleted": 0, "named": named, "why": ""})
+    assert JOB not in " ".join(find_run_loss(history).count.details)
 
 
 @pytest.mark.parametrize(

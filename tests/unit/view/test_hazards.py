@@ -8,12 +8,15 @@ from runbook.base.layout import Screen
 from runbook.base.state_directory import state_path
 from runbook.cluster import key_listing
 from runbook.comparison.changes import Changes
+from runbook.comparison.hazards import ACCESS_BACK
 from runbook.comparison.summary import select_counts, summarize
+from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Snapshot, Verify
 from runbook.procedures.replay import replay
 from runbook.view.preview import consent
 from runbook.view.report import aftercare, document, html, markdown
 from runbook.view.report.data_loss import find_run_loss, predict_loss
+from tests.support.admission_webhooks import NAME, SUSPEND
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findings, fixed_answer
 from tests.support.journal_lines import HEADER, line, step
 from tests.support.journalled_findings import finding_line
@@ -138,3 +141,24 @@ def test_the_report_reads_no_file_that_only_the_journal_names(found, monkeypatch
     (tmp_path / "private").write_text("private\n")
     history = replay_restore(found, line("loss", 4, **count_changes(Changes()), list=str(tmp_path / "private")))
     assert document.document(history.lines, history)["lost_objects"] == []
+
+
+def test_the_report_describes_a_hazard_in_words_also_for_an_older_journal(found):
+    count = count_changes(Changes(deleted=[b"/registry/rolebindings/shop/intern"]))
+    history = replay_restore(found, line("loss", 4, **count, details=["hazard access-back: rolebindings/shop/intern"]))
+    page = html.render_page(document.gather_contents(history.lines, history))
+    assert ACCESS_BACK.row.format("rolebindings/shop/intern") in page
+    assert ACCESS_BACK.id not in page
+    assert "first-letter" not in page, "a list may begin with a name, whose case must stay"
+
+
+def test_helms_records_are_no_credentials():
+    keys = [b"/registry/secrets/shop/sh.helm.release.v1.pay.v2", b"/registry/secrets/shop/db"]
+    assert ACCESS_BACK.find(Changes(deleted=keys)) == keys[1:]
+
+
+def test_a_suspended_webhook_has_its_way_back_in_the_result():
+    data = {"configuration": "validatingwebhookconfiguration/policy", "webhooks": [NAME]}
+    history = replay_restore([Finding("AdmissionWebhooks", "", Severity.WARNS, "no pod", "suspend it", data=data)])
+    (task,) = (task for task in aftercare.list_manual_tasks(history, PLAN) if task.get("id") == "enforce-webhook")
+    assert task["command"] == SUSPEND.replace("Ignore", "Fail")
