@@ -34,7 +34,7 @@ class TypedCommand(subprocess.CompletedProcess[str]):
     @property
     def next(self) -> list[str]:
         """The commands that it says to type next, with their notes."""
-        return next_steps(self.stderr or self.stdout)
+        return next_steps(self.stderr) or next_steps(self.stdout)
 
 
 @functools.lru_cache(maxsize=1)
