@@ -428,7 +428,7 @@ def _suggest_revert(history: RunHistory) -> list[NextStep]:
     steps = []
     for run_id, namespace in list_lost_work(history):
         command = f"runbook revert --plan {_name_plan_file(history)} --run {run_id} -n {quote(namespace)}"
-        note = "brings lost work back until you finish. To skip a mistake, add --through MOMENT"
+        note = "type before finish: brings lost work back. Add --through to skip a mistake"
         if run_id != history.run_id:
             note = "brings back what the earlier restore has lost. To skip a mistake, add --through MOMENT"
         steps.append(NextStep(printable(command), note))

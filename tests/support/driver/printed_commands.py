@@ -95,7 +95,7 @@ def _parse(words: list[str], *, is_whole: bool) -> None:
         if unknown := {word.partition("=")[0] for word in words if word.startswith("--")} - {*known, "--"}:
             raise click.NoSuchOption(min(unknown))
         return
-    values, surplus, order = command.make_parser(context).parse_args(words)
+    values, surplus, order = command.make_parser(context).parse_args(list(words))
     if surplus:
         raise click.UsageError(f"it has words too many: {surplus}")
     if "--help" not in words:

@@ -9,11 +9,11 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from click.testing import CliRunner, Result
+from click.testing import Result
 
 from runbook.base.layout import Screen
-from runbook.cli.main import cli
 from runbook.members.recovery.moment import rfc3339
+from tests.support.driver.in_process import invoke
 from tests.support.golden import golden
 from tests.support.made_log import CONTROLLERS, OWNED, MadeLog, of_release
 from tests.support.zones import BERLIN, time_zone
@@ -47,7 +47,7 @@ def _some_writes(log: MadeLog) -> None:
 
 
 def run_history(*words: str) -> Result:
-    return CliRunner().invoke(cli, ["history", str(PLAN), *words], prog_name="runbook")
+    return invoke("history", str(PLAN), *words)
 
 
 @pytest.mark.parametrize(

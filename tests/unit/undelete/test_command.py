@@ -8,11 +8,9 @@ import time
 from types import SimpleNamespace
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.base.errors import Refused
 from runbook.checks.undelete.beforehand import Undeletable
-from runbook.cli.main import cli
 from runbook.members.recovery.rebuild import open_database
 from runbook.model.repairs import Undelete
 from runbook.model.time_limit import describe_limit
@@ -27,6 +25,7 @@ from runbook.undelete.cluster_objects import undelete_entries
 from runbook.undelete.history import DeletionHistory
 from tests.support import repair_plans
 from tests.support.deleted_shop import SHOP, make_object
+from tests.support.driver.in_process import invoke
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.waits import let_a_day_pass
 
@@ -37,7 +36,7 @@ def without_a_run(world, monkeypatch):
     world.delete(SHOP)
 
     def check(plan, _, **options):
-        return SimpleNamespace(findings=world.judged(Undeletable(), plan), build_refusal=lambda _: None)
+        return SimpleNamespace(findings=world.judged(Undeletable(), plan), build_refusal=lambda: None)
 
     def render(entries):
         sources = [f", from: '{entry.source}'" if entry.source else "" for entry in entries]
@@ -54,7 +53,7 @@ def without_a_run(world, monkeypatch):
 
 
 def undelete(*words):
-    done = CliRunner().invoke(cli, ["undelete", *words, "--host=cp1", "--output=json"])
+    done = invoke("undelete", *words, "--host=cp1", "--output=json")
     return done, json.loads(done.stdout.splitlines()[-1])
 
 
@@ -90,9 +89,9 @@ def test_extract_reads_the_copy_with_the_hosts_key(world, tmp_path):
     undelete("ns/shop")
     (copy,) = tmp_path.glob("deleted/*")
     words = ["snapshot", "extract", str(copy), "secret/shop/db", "--show-secrets", "--output=json"]
-    assert json.loads(CliRunner().invoke(cli, words).stdout)["items"][0]["data"] == {"password": "b2xk"}
+    assert json.loads(invoke(*words).stdout)["items"][0]["data"] == {"password": "b2xk"}
     world.secret = b"another"
-    assert "undelete-copy" in CliRunner().invoke(cli, words).stdout
+    assert "undelete-copy" in invoke(*words).stdout
 
 
 @pytest.mark.parametrize(
@@ -102,10 +101,10 @@ def test_extract_reads_the_copy_with_the_hosts_key(world, tmp_path):
 def test_any_command_removes_an_expired_copy(tmp_path, monkeypatch, days, files):
     undelete("ns/shop")
     os.utime(*tmp_path.glob("deleted/*"), (0, time.time() - days * 86400))
-    CliRunner().invoke(cli, ["status"])
+    invoke("status")
     assert len(list(tmp_path.glob("*deleted/*"))) == 2, "the clock may be wrong"
     let_a_day_pass(monkeypatch)
-    CliRunner().invoke(cli, ["status"])
+    invoke("status")
     assert len(list(tmp_path.glob("*deleted/*"))) == files
 
 
@@ -114,7 +113,7 @@ def test_without_a_terminal_the_objects_are_saved_and_the_copy_is_named(tmp_path
     (copy,) = tmp_path.glob("deleted/*")
     assert result["reference"] == "no-terminal"
     assert str(copy) in done.stderr
-    assert result["next"] == ["runbook undelete ns/shop --host cp1 --yes"]
+    assert result["next"] == ["runbook undelete ns/shop --host=cp1 --output=json --yes"]
 
 
 def test_a_timeout_names_the_option(monkeypatch):
@@ -149,7 +148,7 @@ def team_plan(world, tmp_path, monkeypatch):
 
 
 def undelete_with_plan(path, *words):
-    done = CliRunner().invoke(cli, ["undelete", *words, f"--plan={path}", "--output=json"])
+    done = invoke("undelete", *words, f"--plan={path}", "--output=json")
     written = [planfile.load(file, repairs=True) for file in path.parent.glob("plans/*")]
     sources = [entry.source for plan in written for entry in undelete_entries(plan)]
     return json.loads(done.stdout.splitlines()[-1]), sources
@@ -161,7 +160,7 @@ def test_after_a_compaction_the_newest_backup_with_the_object_is_taken(world, te
     result, sources = undelete_with_plan(team_plan, "ns/blog", "ns/news")
     assert result["reference"] == "no-terminal"
     assert sources == [ON_HOST, ""]
-    assert result["next"] == [f"runbook undelete ns/blog ns/news --plan {team_plan} --yes"]
+    assert result["next"] == [f"runbook undelete ns/blog ns/news --plan={team_plan} --output=json --yes"]
 
 
 def test_the_data_that_a_restore_has_replaced_is_taken_if_it_is_newer_than_the_backups(world, team_plan, monkeypatch):
@@ -213,7 +212,7 @@ def test_a_namespace_that_exists_is_not_filled_from_a_backup_unasked(world, team
     result, sources = undelete_with_plan(team_plan, "ns/blog", "--yes")
     assert result["exit_code"] == 3
     assert sources == []
-    assert result["next"] == [f"runbook undelete ns/blog --plan {team_plan} --snapshot {PLANNED}"]
+    assert result["next"] == [f"runbook undelete ns/blog --plan={team_plan} --output=json --snapshot {PLANNED}"]
 
 
 def test_no_other_backup_is_taken_if_those_of_the_plan_cannot_be_read(world, team_plan, monkeypatch):

@@ -6,12 +6,10 @@ import json
 from dataclasses import replace
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.base.errors import NoSuchState, NotFound, Refused, UsageError
 from runbook.base.layout import Screen
 from runbook.checks.undelete.reverts import Revertible
-from runbook.cli.main import cli
 from runbook.comparison.protection.choice import FORMER_SCHEDULE_TIME
 from runbook.guidance.repairs import advice_for_repair
 from runbook.members.recovery import moment
@@ -34,6 +32,7 @@ from runbook.view.preview import reverted_fields
 from runbook.view.report import aftercare
 from tests.support import repair_plans
 from tests.support.deleted_shop import make_object, terminating
+from tests.support.driver.in_process import invoke
 from tests.support.journal_lines import HEADER, line
 
 OLD_DATA, RESTORED = "/backups/old.db", "/backups/restored.db"
@@ -463,6 +462,6 @@ def test_a_source_gets_another_moment(source, expected):
 )
 def test_bad_options_are_refused_before_any_login(words, named, monkeypatch):
     monkeypatch.setattr("runbook.discovery.repair_writer.draft_undelete", lambda _: pytest.fail("it has logged in"))
-    done = CliRunner().invoke(cli, ["revert", *words.split(), "--host=cp1", "--yes"])
+    done = invoke("revert", *words.split(), "--host=cp1", "--yes")
     assert done.exit_code == 2
     assert named in done.stderr.rpartition("Error:")[2]

@@ -6,10 +6,8 @@ from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.base.errors import Refused
-from runbook.cli.main import cli
 from runbook.discovery.repair_writer import UndeleteDraft
 from runbook.operate.undelete import backup_search
 from runbook.operate.undelete.backup_search import BackupPlace
@@ -20,6 +18,7 @@ from runbook.undelete.cluster_objects import revert_entries
 from runbook.undelete.history import DeletionHistory
 from tests.support import repair_plans
 from tests.support.deleted_shop import make_object
+from tests.support.driver.in_process import invoke
 
 NEWER, OLDER = "host://m1/var/backups/newer.db", "host://m1/var/backups/older.db"
 
@@ -51,7 +50,7 @@ def moment(world, monkeypatch):
 
 def write_plan(moment, path):
     words = ["revert", "-n", "shop", "--to", str(moment), "--host=cp1", "-o", str(path), "--output=json"]
-    return json.loads(CliRunner().invoke(cli, words).stdout)
+    return json.loads(invoke(*words).stdout)
 
 
 def test_the_backup_on_a_host_that_leads_to_the_moment_is_taken(moment, tmp_path):

@@ -7,10 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
 from runbook.checks.undelete.beforehand import Undeletable
-from runbook.cli.main import cli
 from runbook.model.recovery_url import MEMBERS_URL
 from runbook.operate.forks.replaced_data import ReplacedData, ReplacedDataListing
 from runbook.operate.undelete import backup_search
@@ -20,6 +18,7 @@ from runbook.runs.directory import state_dir
 from runbook.undelete.cluster_objects import undelete_entries
 from tests.support.deleted_shop import make_object
 from tests.support.driver.discovery import ALL, DiscoveryDriver
+from tests.support.driver.in_process import invoke
 from tests.support.shipped_logs import History
 
 OPEN_HISTORY = DeletionSources.open_history
@@ -58,16 +57,16 @@ def history(tmp_path, monkeypatch, world):
 def test_a_revert_reads_a_snapshot_only_with_its_signature(history, is_signed, option, reference):
     source = f"{history.shelf.url}/{history.save(1, signed=is_signed).name}{option}"
     words = ["revert", "-n", "shop", "--plan=restore.yaml", f"--snapshot={source}", "-o", "revert.yaml"]
-    done = CliRunner().invoke(cli, [*words, "--output=json"])
+    done = invoke(*words, "--output=json")
     assert json.loads(done.stdout)["reference"] == reference
 
 
 def test_the_retry_command_of_a_revert_keeps_the_waiver(history):
     source = f"{history.shelf.url}/{history.save(1, signed=False).name}?unsigned=accept"
     words = ["revert", "-n", "shop", "--plan=restore.yaml", f"--snapshot={source}", "-o", "revert.yaml"]
-    done = CliRunner().invoke(cli, [*words, "--output=json"])
+    done = invoke(*words, "--output=json")
     (retry,) = json.loads(done.stdout)["next"]
-    assert source in shlex.split(retry)
+    assert f"--snapshot={source}" in shlex.split(retry)
 
 
 @pytest.fixture
@@ -80,7 +79,7 @@ def old_data(history, world, monkeypatch):
     world.compact()
 
     def check(plan, _, **options):
-        return SimpleNamespace(findings=world.judged(Undeletable(), plan), build_refusal=lambda _: None)
+        return SimpleNamespace(findings=world.judged(Undeletable(), plan), build_refusal=lambda: None)
 
     monkeypatch.setattr(backup_search, "find_replaced_data", lambda _: ReplacedDataListing([replaced], []))
     monkeypatch.setattr("runbook.operate.run.run_first_checks", check)
@@ -89,7 +88,7 @@ def old_data(history, world, monkeypatch):
 
 
 def undelete_blog(*words):
-    done = CliRunner().invoke(cli, ["undelete", "ns/blog", "--plan=restore.yaml", *words, "--output=json"])
+    done = invoke("undelete", "ns/blog", "--plan=restore.yaml", *words, "--output=json")
     return json.loads(done.stdout.splitlines()[-1])
 
 
