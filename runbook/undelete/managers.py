@@ -15,7 +15,7 @@ from runbook.etcd_files.objects.decoding import Json
 from runbook.model.deployment_tools import KUBERNETES_MANAGERS
 from runbook.undelete import work
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
-from runbook.undelete.field_sets import format_members, list_members
+from runbook.undelete.field_sets import Member, format_members, list_members
 from runbook.undelete.item import ParcelItem
 from runbook.undelete.parcel import compact_json
 
@@ -106,15 +106,21 @@ def hand_back_fields(old: list[Json], present: list[Json]) -> list[Json]:
 
     The API server has made runbook the only manager of each field that the update has changed.
     """
-    written = {_LAST_APPLIED}
+    written: set[Member] = set()
     entries = {}
     members = {}
     for entry in present:
+        fields = list_members(entry)
         if entry.get("manager") == RUNBOOK_MANAGER:
-            written |= list_members(entry)
-        else:
-            entries[_identity(entry)] = entry
-            members[_identity(entry)] = list_members(entry) - {_LAST_APPLIED}
+            written |= fields
+            continue
+        if _LAST_APPLIED in fields and _identity(entry)[:2] in _RUN_MANAGERS:
+            # The map of annotations may have come back together with this annotation.
+            of_run = fields & {_LAST_APPLIED, _LAST_APPLIED[:-1]}
+            written |= of_run
+            fields -= of_run
+        entries[_identity(entry)] = entry
+        members[_identity(entry)] = fields
     for entry in old:
         if entry.get("manager") != RUNBOOK_MANAGER and (returned := list_members(entry) & written):
             entries.setdefault(_identity(entry), entry)

@@ -260,3 +260,9 @@ def test_only_the_reverted_fields_get_their_earlier_managers():
     ]
     helm = manager("helm", {"f:data": {".": {}, "f:image": {}, "f:color": {}}}, "Apply")
     assert hand_back_fields(old, present) == [helm, present[1]]
+
+
+def test_the_last_applied_configuration_gets_its_earlier_manager():
+    annotations = {"f:metadata": {"f:annotations": {".": {}, f"f:{LAST_APPLIED[-1]}": {}}}}
+    old = [manager("kubectl-client-side-apply", annotations)]
+    assert hand_back_fields(old, [manager("runbook", {"f:reverting": {}}), manager("kubectl", annotations)]) == old
