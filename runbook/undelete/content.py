@@ -15,7 +15,7 @@ from runbook.model.deployment_tools import find_tool
 from runbook.model.object_name import ObjectName
 from runbook.undelete import brakes, erasure, managers, note_ids
 from runbook.undelete.erasure import REPLICAS
-from runbook.undelete.field_sets import Authors, find_list_keys
+from runbook.undelete.field_sets import Authors, find_list_keys, without_fields
 from runbook.undelete.item import CONTROLLER_ANNOTATIONS, digest, kind_with_group
 from runbook.undelete.merging import ABSENT, ListKeys, Merge, Path, is_same, list_changes, value_at
 
@@ -90,7 +90,8 @@ def revert_fields(wanted: Json, mistaken: Json, now: Json, circumstances: Circum
         if changed and not all(map(stays, list_changes(content_of(mistaken), content_of(now), keys))):
             merge.conflicts.append(("apiVersion",))
     _set_field(request, LAST_APPLIED, _merge_last_applied(wanted, mistaken, now, keys))
-    request["metadata"]["managedFields"] = _mark_managers(wanted, now)
+    removed = {path for path in changed if value_at(request, path) is ABSENT}
+    request["metadata"]["managedFields"] = _mark_managers(wanted, now, removed)
     empty = [name for name in ("managedFields", "labels") if not request["metadata"].get(name)]
     cleaning.strip(request, [("metadata", name) for name in empty])
     kept = list(_list_kept_fields(reasons, wanted, mistaken, request))
@@ -259,12 +260,14 @@ def _parse_last_applied(text: str | None) -> object:
         return text
 
 
-def _mark_managers(wanted: Json, now: Json) -> list[Json]:
+def _mark_managers(wanted: Json, now: Json, removed: Collection[Path]) -> list[Json]:
     """Return the present field managers, and one that marks the object until the step for the managers has run.
 
     The API server adds the changed fields to that entry. It would drop an entry without any field.
     """
     entries = list(now["metadata"].get("managedFields") or ())
+    if removed:  # the API server would keep the manager of an empty value in them, because it has not stored that value
+        entries = [without_fields(entry, removed) for entry in entries if entry]
     if managers.is_pending(now) or not (entries or managers.managers_of(wanted)):
         return entries
     mark = {

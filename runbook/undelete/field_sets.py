@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 
 from runbook.etcd_files.objects.decoding import Json
 from runbook.undelete.merging import ListKeys, Path, Step, names_in
@@ -33,6 +33,16 @@ def format_members(members: Iterable[Member]) -> Json:
         if node:
             node["."] = {}
     return tree
+
+
+def without_fields(entry: Json, paths: Container[Path]) -> Json:
+    """Return a manager's entry without these fields, and without the fields in them."""
+
+    def is_removed(member: Member) -> bool:
+        path = tuple(_parse_step(name) or "" for name in member)
+        return any(path[:length] in paths for length in range(1, len(path) + 1))
+
+    return {**entry, "fieldsV1": format_members(member for member in list_members(entry) if not is_removed(member))}
 
 
 def find_list_keys(*bodies: Json) -> ListKeys:
@@ -88,13 +98,15 @@ def _parse_entries(body: Json) -> Iterator[tuple[str, _Tree]]:
 
 
 def _parse_tree(node: Json) -> _Tree:
-    tree: _Tree = {}
-    for name, child in node.items():
-        form, _, text = name.partition(":")
-        if form == "f":
-            tree[text] = _parse_tree(child)
-        elif form in ("k", "v"):
-            keys = json.loads(text) if form == "k" else {"": json.loads(text)}
-            if not any(isinstance(key, dict | list) for key in keys.values()):
-                tree[tuple(sorted(keys.items()))] = _parse_tree(child)
-    return tree
+    return {step: _parse_tree(child) for name, child in node.items() if (step := _parse_step(name)) is not None}
+
+
+def _parse_step(name: str) -> Step | None:
+    """Return None for `.`, and for an element whose key is a map or a list."""
+    form, _, text = name.partition(":")
+    if form == "f":
+        return text
+    if form not in ("k", "v"):
+        return None
+    keys = json.loads(text) if form == "k" else {"": json.loads(text)}
+    return None if any(isinstance(key, dict | list) for key in keys.values()) else tuple(sorted(keys.items()))

@@ -122,11 +122,16 @@ def hand_back_fields(old: list[Json], present: list[Json]) -> list[Json]:
         entries[_identity(entry)] = entry
         members[_identity(entry)] = fields
     for entry in old:
-        if entry.get("manager") != RUNBOOK_MANAGER and (returned := list_members(entry) & written):
+        returned = {member for member in list_members(entry) if _is_within(member, written)}
+        if returned and entry.get("manager") != RUNBOOK_MANAGER:
             entries.setdefault(_identity(entry), entry)
             members[_identity(entry)] = members.get(_identity(entry), set()) | returned
     merged = [{**entry, "fieldsV1": format_members(members[name])} for name, entry in entries.items() if members[name]]
     return merged or [{}]  # to an API server, an empty list means no change
+
+
+def _is_within(member: Member, fields: set[Member]) -> bool:
+    return any(member[:length] in fields for length in range(1, len(member) + 1))
 
 
 def _identity(entry: Json) -> tuple[object, ...]:

@@ -266,3 +266,14 @@ def test_the_last_applied_configuration_gets_its_earlier_manager():
     annotations = {"f:metadata": {"f:annotations": {".": {}, f"f:{LAST_APPLIED[-1]}": {}}}}
     old = [manager("kubectl-client-side-apply", annotations)]
     assert hand_back_fields(old, [manager("runbook", {"f:reverting": {}}), manager("kubectl", annotations)]) == old
+
+
+def test_a_removed_element_loses_the_manager_of_a_value_that_is_not_stored():
+    def applied_with(*names):
+        elements = {f'k:{{"name":"{name}"}}': {".": {}, "f:name": {}, "f:value": {}} for name in names}
+        entry = manager("argocd-controller", {"f:spec": {"f:env": elements}}, "Apply")
+        return make(metadata={"managedFields": [entry]}, env=[{"name": name} for name in names])
+
+    before = applied_with("A")
+    request = build_request(before, applied_with("A", "EXTRA"))
+    assert request["metadata"]["managedFields"][0] == before["metadata"]["managedFields"][0]
