@@ -322,10 +322,7 @@ class Revert(Undelete):
     """The data that a restore has put in place, if the source is the data that the restore has replaced."""
 
     verb, options = "revert", (*Undelete.options, "through", "restored")
-    remains_after_undo = (
-        "an object that somebody has changed since the revert keeps that change, "
-        "volumes keep the reclaim policy Retain, and no StatefulSet is scaled down if that deletes its claims"
-    )
+    remains_after_undo = "changes that somebody has made since the revert stay"
 
     def __str__(self) -> str:
         return "revert all that the mistake has changed" if self.selects_everything else f"revert {self.target}"
@@ -336,8 +333,7 @@ class Revert(Undelete):
         return self.target == ALL_OBJECTS
 
     def describe_impact(self, plan: EnclosingPlan) -> Iterator[str]:
-        yield "the API stays up and nothing is deleted, but a workload whose template is reverted replaces its pods"
-        yield f"after a rollback, {self.remains_after_undo}"
+        yield "the API stays up; a workload whose template is reverted rolls its pods out again"
 
     def with_local_files(self, change: Callable[[str], str]) -> Repair:
         return replace(

@@ -23,7 +23,7 @@ from runbook.procedures.own_steps import with_own_steps
 from runbook.runs import migrations
 lazy from runbook.procedures.etcd.fresh.procedure import ON_FRESH_HOSTS
 lazy from runbook.procedures.etcd.moving.procedure import AT_NEW_ADDRESSES
-lazy from runbook.procedures.etcd.repair import renewal, sequence
+lazy from runbook.procedures.etcd.repair import renewal, sequence, undeleting
 
 RESTORE = PROCEDURE
 
@@ -66,6 +66,8 @@ def procedure_of_run(header: Mapping[str, Any]) -> Procedure:
         )
     if repairs and migrations.renews_before_any_restart(header):
         return renewal.in_legacy_order(procedure)
+    if repairs and migrations.reverts_without_deleting_pods(header):
+        return undeleting.without_pod_deletion(procedure)
     return procedure
 
 

@@ -82,3 +82,8 @@ def read_loss_amount(header: Mapping[str, Any], figures: Mapping[str, Any]) -> L
 def renews_before_any_restart(header: Mapping[str, Any]) -> bool:
     """Return True if the run renews the certificates of all hosts before it restarts anything, as 0.3.0 did."""
     return formats.parse_release(header.get("version"))[:2] == (0, 3)
+
+
+def reverts_without_deleting_pods(header: Mapping[str, Any]) -> bool:
+    """Return True if the run is of a release up to 0.10.0, whose reverts have no step for stuck pods."""
+    return formats.parse_release(header.get("version"))[:2] <= (0, 10)

@@ -1,8 +1,8 @@
 # Patches or deletes the Kubernetes objects in a list.
 #
 # A line of the list is `delete`, a path and the options; or a verb, a merge patch and its objects. For `manage`, UIDs
-# and their field managers take the place of the patch. `sweep` deletes after the rest. Arguments: the list, and kubectl
-# with its flags.
+# and their field managers take the place of the patch. For `observe`, a generation does, and the line waits until a
+# controller has seen that generation. `sweep` deletes after the rest. Arguments: the list, and kubectl with its flags.
 
 list=$1
 shift
@@ -41,6 +41,8 @@ delete() {
   printf '%s\n' "$said" >&2
   return 1
 }
+# A controller that does not run is no failure here. The verification names its workloads.
+observe() { printf '%s\n' "$input" | "$@" wait -f - --timeout=60s "--for=jsonpath={.status.observedGeneration}=$argument" || :; }
 in_lanes() {
   for lane in 0 1 2 3; do
     { awk -v lane="$lane" -v sweeps="$sweeps" '($1 == "sweep") == sweeps && NR % 4 == lane' "$list" || : >"$list.unread"; } |
@@ -51,6 +53,7 @@ in_lanes() {
           manage) insist manage "$@" ;;
           # A controller that has read the object before the first patch writes its own status over it.
           status) merge "$@" patch --subresource=status && sleep 1 && merge "$@" patch --subresource=status ;;
+          observe) observe "$@" ;;
           delete | sweep) delete "$@" ;;
         esac >/dev/null 2>>"$list.refusals" || : >"$list.failed"
       done &

@@ -219,14 +219,15 @@ def _parse_line(view: ClusterObjects, fields: list[str]) -> None:
             view.unsure.add(script_name)
         case ["served", kind, name, version, namespaced]:
             view.served[kind] = Resource(name, version, namespaced == "true")
-        case ["meta" | "managers", version, kind, namespace, name, uid, created, deleted, finalizers, owners, *more]:
-            meta = {"namespace": namespace, "name": name, "uid": uid}
-            meta |= {"creationTimestamp": created, "deletionTimestamp": deleted}
-            meta |= {"finalizers": json.loads(finalizers or "[]"), "ownerReferences": json.loads(owners or "[]")}
-            if any(more):
-                meta["managedFields"] = json.loads(more[0])
-            body = {"apiVersion": version, "kind": kind, "metadata": meta}
-            view.live.setdefault(id_of(body), LiveObject(id_of(body), body))
+        case ["meta" | "managers", *columns]:
+            live = _parse_metadata(*columns)
+            view.live.setdefault(live.id, live)
+        case ["readiness", *columns, revision, ready, ephemeral]:
+            live = _parse_metadata(*columns)
+            live.body["metadata"]["labels"] = {"controller-revision-hash": revision}
+            live.body["status"] = {"conditions": [{"type": "Ready", "status": ready}]}
+            live.body["spec"] = {"volumes": [{"ephemeral": {}}] if ephemeral else []}
+            view.live[live.id] = live
         case ["whole", text]:
             full_body = json.loads(text)
             full_body["metadata"].pop("managedFields", None)
@@ -234,6 +235,17 @@ def _parse_line(view: ClusterObjects, fields: list[str]) -> None:
             view.live[id_of(full_body)] = LiveObject(id_of(full_body), full_body)
         case _:
             raise ValueError
+
+
+def _parse_metadata(*columns: str) -> LiveObject:
+    version, kind, namespace, name, uid, created, deleted, finalizers, owners, *more = columns
+    meta: Json = {"namespace": namespace, "name": name, "uid": uid}
+    meta |= {"creationTimestamp": created, "deletionTimestamp": deleted}
+    meta |= {"finalizers": json.loads(finalizers or "[]"), "ownerReferences": json.loads(owners or "[]")}
+    if any(more):
+        meta["managedFields"] = json.loads(more[0])
+    body = {"apiVersion": version, "kind": kind, "metadata": meta}
+    return LiveObject(id_of(body), body)
 
 
 def list_objects(ask: Ask, target: Target, path: str, revision: int = 0) -> Iterator[Json]:

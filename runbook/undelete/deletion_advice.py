@@ -100,7 +100,7 @@ def describe_new_objects(
     if len(harmless) > _MAX_OBJECTS_TO_DELETE:
         do += f" (the command has the first {_MAX_OBJECTS_TO_DELETE})"
     if harmless:
-        command = _format_deletion(harmless[:_MAX_OBJECTS_TO_DELETE])
+        command = format_deletion(harmless[:_MAX_OBJECTS_TO_DELETE])
         yield ParcelNote(note_ids.NEW, f"{saw}: {list_briefly(harmless)}", do, [*map(str, harmless)], command=command)
     if with_data:
         do = "keep them until you know that nobody needs their data, because Kubernetes would erase it with them"
@@ -120,7 +120,8 @@ def _read_owners(references: Sequence[Json], index: Index, read: ReadObject) -> 
     return (body for body in candidates if body["metadata"].get("uid") in uids)
 
 
-def _format_deletion(ids: Iterable[ObjectId]) -> str:
+def format_deletion(ids: Iterable[ObjectId]) -> str:
+    """Return the command that deletes these objects, none of which may take data along."""
     by_namespace = defaultdict(list)
     for object_id in ids:
         by_namespace[object_id.namespace].append(f"{object_id.kind.lower()}/{object_id.name}")

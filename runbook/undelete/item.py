@@ -38,6 +38,8 @@ _ALL_AND_UPDATED = {
     STATEFUL_SET: ("replicas", "updatedReplicas"),
     "DaemonSet.apps": ("currentNumberScheduled", "updatedNumberScheduled"),
 }
+ROLLING_KINDS = tuple(_ALL_AND_UPDATED)
+"""The workloads that replace their pods after a change of their template."""
 CONTROLLER_ANNOTATIONS = (
     *(f"{name}.kubernetes.io/" for name in ("deployment", "pv", "volume", "volume.beta", "endpoints", "batch")),
     *("deprecated.daemonset.", LAST_APPLIED[-1]),
@@ -106,6 +108,9 @@ class ParcelItem:
     """For a workload: how many of its pods had a former template."""
     current_revision: str = ""
     """For a StatefulSet in a rollout: the revision of the pods below its partition."""
+    replaces_pods: bool = False
+    earlier_revisions: list[str] = field(default_factory=list)
+    """For a StatefulSet whose template a revert changes: the revisions that its pods had before the mistake."""
     over_limit: bool = False
     """For a claim: it must be bound before a LimitRange comes back."""
     ready_for: int = 0

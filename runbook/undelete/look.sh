@@ -54,6 +54,8 @@ meta='{.apiVersion}{"\t"}{.kind}'
 for field in namespace name uid creationTimestamp deletionTimestamp finalizers ownerReferences; do
   meta=$meta'{"\t"}{.metadata.'$field'}'
 done
+readiness='{"\t"}{.metadata.labels.controller-revision-hash}{"\t"}{.status.conditions[?(@.type=="Ready")].status}'
+readiness=$readiness'{"\t"}{.spec.volumes[*].ephemeral.volumeClaimTemplate.spec.resources}'
 printf '%s\n' "$scopes" | while IFS=$tab read -r depth kinds namespace; do
   for group in $failed; do
     group=${group%/*}
@@ -71,12 +73,13 @@ printf '%s\n' "$scopes" | while IFS=$tab read -r depth kinds namespace; do
       printf "%s%s", comma, $3 ($3 ~ /\./ ? "" : ".v1."); comma = ","
     }') || exit
   [ -n "$resources" ] || continue
-  where=--all-namespaces fields=$meta optional=
+  where=--all-namespaces fields=$meta optional= selector=
   [ "$depth" != optional ] || depth=meta optional=yes
   [ -z "$namespace" ] || where=--namespace=$namespace
   [ "$depth" != whole ] || fields='{@}'
   [ "$depth" != managers ] || fields=$meta'{"\t"}{.metadata.managedFields}'
-  "$@" get "$resources" "$where" -o "jsonpath={range .items[*]}$depth{\"\\t\"}$fields{\"\\n\"}{end}" </dev/null || {
+  [ "$depth" != readiness ] || fields=$meta$readiness selector=--selector=controller-revision-hash
+  "$@" get "$resources" "$where" ${selector:+"$selector"} -o "jsonpath={range .items[*]}$depth{\"\\t\"}$fields{\"\\n\"}{end}" </dev/null || {
     code=$?
     [ -n "$optional" ] && [ "$code" = 1 ] || exit "$code"
   }

@@ -15,7 +15,7 @@ from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.encryption import EncryptionKey
 from runbook.etcd_files.objects.index import label
 from runbook.etcd_files.objects.order import wave_of
-from runbook.undelete import content, erasure, managers, note_ids, selection
+from runbook.undelete import content, erasure, managers, note_ids, selection, workloads
 from runbook.undelete.cluster_objects import Resource
 from runbook.undelete.deletion import capture
 from runbook.undelete.deletion_advice import describe_new_objects
@@ -23,7 +23,6 @@ from runbook.undelete.item import (
     CONFLICT,
     UPDATE,
     ParcelItem,
-    count_available,
     digests,
     id_of,
     list_briefly,
@@ -79,7 +78,7 @@ def _pack_update(packer: Packer, key: bytes, versions: Versions) -> None:
     item.paths = list(versions.changed)
     item.content = content.content_digest(request, versions.changed)
     item.replaced_content = content.content_digest(now, versions.changed)
-    item.available = count_available(item.id.kind, now)
+    workloads.note_update(item, before=wanted, request=request, now=now)
     item.digests = digests({"metadata": wanted["metadata"], "apiVersion": wanted["apiVersion"], "kind": wanted["kind"]})
     item.owners = wanted["metadata"].get("ownerReferences") or []
     if managers.is_pending(request):

@@ -15,8 +15,11 @@ from runbook.undelete.item import (
     JOB,
     LEASE,
     NAMESPACE,
+    POD,
+    ROLLING_KINDS,
     SERVICE,
     SERVICE_ACCOUNT,
+    UPDATE,
     VOLUME,
     ParcelItem,
     kind_with_group,
@@ -44,6 +47,7 @@ class Purpose(StrEnum):
     WORK = "work"
     UNDO = "undo"
     UPDATED = "updated"
+    STUCK_PODS = "stuck-pods"
 
 
 class Scope(NamedTuple):
@@ -56,6 +60,8 @@ class Scope(NamedTuple):
     """A kind that cannot be listed is left out, so that another team's broken webhook stops no undo."""
     managers: bool = False
     """The metadata has the field managers too."""
+    readiness: bool = False
+    """Only the pods that have a revision, each with that revision, its readiness, and its ephemeral volumes."""
 
     @property
     def depth(self) -> str:
@@ -64,6 +70,8 @@ class Scope(NamedTuple):
             return "optional"
         if self.managers:
             return "managers"
+        if self.readiness:
+            return "readiness"
         return "whole" if self.in_full else "meta"
 
 
@@ -129,7 +137,7 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
                 below = [Scope(ALL, item.id.name), Scope(LEASE, item.id.name, in_full=True), Scope(ALL, optional=True)]
             with_managers = object_scope._replace(managers=not (object_scope.in_full or item.part))
             return [with_managers, *below, Scope(VOLUME, in_full=True)]
-        case Purpose.UPDATED:
+        case Purpose.UPDATED | Purpose.STUCK_PODS:
             return []
         case _:
             assert_never(purpose)
@@ -137,6 +145,11 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
 
 def _scopes_for_update(purpose: Purpose, item: ParcelItem) -> list[Scope]:
     """Return the same for an object that a revert does not create. No step that creates or deletes may see it."""
+    workload = Scope(item.id.kind, item.id.namespace, in_full=True)
+    if purpose in (Purpose.STUCK_PODS, Purpose.WORK) and item.replaces_pods:
+        return [workload, Scope(POD, item.id.namespace, readiness=True)]
+    if purpose is Purpose.WORK and item.change == UPDATE and (item.available or item.id.kind in ROLLING_KINDS):
+        return [workload]
     has_managers = item.managers or item.replaced_managers
     if purpose is Purpose.MANAGERS and has_managers:
         return [Scope(item.id.kind, item.id.namespace, managers=True)]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -19,10 +20,10 @@ from runbook.model.finding import NOT_BACK, TASK, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.undelete import cluster_objects, roles, source_comparison, volumes, webhooks
+from runbook.undelete import cluster_objects, roles, source_comparison, volumes, webhooks, workloads
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
-from runbook.undelete.deletion_advice import READ_THE_OLD_OBJECT
-from runbook.undelete.item import JOB, POD, ObjectId, ParcelItem, count_available, count_outdated, list_briefly
+from runbook.undelete.deletion_advice import READ_THE_OLD_OBJECT, format_deletion
+from runbook.undelete.item import ObjectId, ParcelItem, count_outdated, list_briefly
 from runbook.undelete.scopes import Purpose
 
 CHECK_AND_RESUME = "check the API server, then type `runbook resume`"
@@ -115,7 +116,7 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
 
 
 class UndeletedWork(Check, id="UndeletedWork"):
-    """Each PersistentVolumeClaim is bound to its old volume, and workloads have as many available pods as before.
+    """Each claim is bound to its old volume, and workloads have rolled out, with as many available pods as before.
 
     What was left to a controller is named if it does not exist by then.
     """
@@ -162,24 +163,56 @@ class UndeletedWork(Check, id="UndeletedWork"):
                 names = list_briefly(f"pv/{item.volume}" for item in claims)
                 yield with_names(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
         yield from self._judge_controllers(plan, cluster)
-        idle = []
-        for item in cluster.items:
-            must_work = item.id not in hopeless and (item.volume or (item.available and plan.verify.pods))
-            if must_work and (live := cluster.find_created(item)) and not _is_working(item, live):
+        claims_to_bind = [
+            (live, item.volume)
+            for item in cluster.items
+            if item.volume and item.id not in hopeless and (live := cluster.find_created(item))
+        ]
+        claims_to_bind += [(claim, volume.id.name) for volume, claim in volumes.find_surviving_claims(cluster)]
+        idle = [claim for claim, volume in claims_to_bind if not _is_bound(claim, volume)]
+        tasks: list[Finding] = []
+        for item, live in _find_workloads(cluster) if plan.verify.pods else ():
+            is_recovered = workloads.is_working(item, live) and workloads.has_rolled_out(item, live)
+            if not is_recovered and workloads.is_observed(live) and workloads.describe_hold(live):
+                # A new workload gets all its pods despite the hold.
+                seconds = _GRACE_SECONDS if item.change else self.retry_seconds(plan)
+                tasks.append(replace(self._report_held(live), retry_seconds=seconds))
+            elif not is_recovered and (item.available or live.get("status") is not None):
                 idle.append(live)
-        idle += [claim for _, claim in volumes.find_surviving_claims(cluster) if claim.get("status.phase") != "Bound"]
+        tasks += self._report_stuck_pods(cluster)
+        yield from tasks
         if waiting := list_briefly(live.id for live in idle if live.get("status") is not None):
-            yield self.blocks(
-                "", f"these objects are not bound, or have fewer available pods than before: {waiting}", self.advice
+            saw = (
+                "these objects are not bound, have not finished their rollout, or have fewer available pods than "
+                f"before: {waiting}"
             )
+            yield self.blocks("", saw, self.advice)
         elif idle:
             saw = (
                 "these objects have no status, so it is unknown whether they work: "
                 f"{list_briefly(live.id for live in idle)}"
             )
             yield self.warns("", saw, "check the controller manager")
-        elif not hopeless:
-            yield self.ok("", "the claims are bound, and the workloads are as available as before")
+        elif not (hopeless or tasks):
+            yield self.ok("", "the claims are bound, and the workloads have rolled out, and are as available as before")
+
+    def _report_held(self, workload: LiveObject) -> Finding:
+        """Return the task for a workload whose controller may not give all pods the present template."""
+        saw = f"{workload.id} {workloads.describe_hold(workload)}, and has not finished its rollout"
+        if not workload.get("spec.paused"):
+            return self._as_task(saw, "continue its rollout as you usually do")
+        words = ("kubectl", "rollout", "resume", f"deployment/{workload.id.name}", "-n", workload.id.namespace)
+        return self._as_task(saw, "resume its rollout", shlex.join(words))
+
+    def _report_stuck_pods(self, cluster: ClusterObjects) -> Iterator[Finding]:
+        stuck_pods = list(workloads.find_stuck_pods(cluster))
+        saw = "these pods of StatefulSets are unready, and still have the mistake's template"
+        if with_data := list_briefly(stuck.pod.id for stuck in stuck_pods if stuck.has_ephemeral_claim):
+            do = "Kubernetes erases their ephemeral volumes when they are replaced, so first save what you need"
+            yield self._as_task(f"{saw}: {with_data}", do)
+        if harmless := [stuck.pod.id for stuck in stuck_pods if not stuck.has_ephemeral_claim]:
+            do = "delete them, so that their controller creates them again. Below a partition, lower it first"
+            yield self._as_task(f"{saw}: {list_briefly(harmless)}", do, format_deletion(harmless))
 
     def _judge_controllers(self, plan: Plan, cluster: ClusterObjects) -> Iterator[Finding]:
         missing = defaultdict(list)
@@ -204,14 +237,13 @@ class UndeletedWork(Check, id="UndeletedWork"):
             yield with_names(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)
 
 
-def _is_working(item: ParcelItem, live: LiveObject) -> bool:
-    if item.volume:
-        return (live.get("status.phase"), live.get("spec.volumeName")) == ("Bound", item.volume)
-    if item.id.kind == POD:
-        return bool(count_available(POD, live.body)) or live.get("status.phase") == "Succeeded"
-    if item.id.kind == JOB:
-        return bool(count_available(JOB, live.body) or live.get("status.succeeded"))
-    if not live.get("status.observedGeneration"):
-        return False
-    wanted = live.get("spec.replicas") or live.get("status.desiredNumberScheduled") or 0
-    return bool(count_available(item.id.kind, live.body) >= min(item.available, wanted))
+def _find_workloads(cluster: ClusterObjects) -> Iterator[tuple[ParcelItem, LiveObject]]:
+    """Yield the workloads that the run has updated, and those that it has created and that had available pods."""
+    yield from workloads.find_updated(cluster)
+    for item in cluster.items:
+        if item.available and (live := cluster.find_created(item)):
+            yield item, live
+
+
+def _is_bound(claim: LiveObject, volume: str) -> bool:
+    return (claim.get("status.phase"), claim.get("spec.volumeName")) == ("Bound", volume)

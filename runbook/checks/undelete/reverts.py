@@ -98,6 +98,9 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
             return
         summary = parcel.read_summary(plan.deleted_objects)
         yield self.ok("", f"{plural(result.update_count, 'object')} to update", {"about": note_ids.CHANGES, **summary})
+        changed = parcel.read_changed_items(plan.deleted_objects)
+        if rolling := list_briefly(item.id for item in changed if item.replaces_pods):
+            yield self.ok("", f"the run deletes the unready pods of {rolling} that have the mistake's template")
         if conflicts:
             listing = list_briefly([*map(_describe_conflict, selected), *result.conflicts])
             saw = f"these conflicts are left alone, because they have changed again: {listing}"

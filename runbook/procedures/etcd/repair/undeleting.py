@@ -11,10 +11,11 @@ from typing import ClassVar
 
 from runbook.base.untrusted import ParseError
 from runbook.cluster.commands import path_in_run_dir, script
+from runbook.model.procedure import Procedure
 from runbook.model.repairs import Revert
 from runbook.model.step import Action, Command, Effect, Phase, Probe, Result, Step, Target, Upload, probe
 from runbook.procedures.etcd.repair.base import RepairGroup, RepairStep
-from runbook.undelete import cluster_objects, managers, parcel, undoing, updates, work
+from runbook.undelete import cluster_objects, managers, parcel, undoing, updates, work, workloads
 from runbook.undelete.cluster_objects import ClusterObjects
 from runbook.undelete.item import list_briefly
 from runbook.undelete.note_ids import LEFT_ALONE_FILE
@@ -40,6 +41,7 @@ def build_steps(group: RepairGroup) -> Iterator[Step]:
         RemindControllers,
         RestoreManagers,
         CreateLimits,
+        *([DeleteStuckPods] if isinstance(first_repair, Revert) else []),
     )
     yield from (step_class(entry_index, first_repair, first_repair.required_hosts) for step_class in step_classes)
 
@@ -381,3 +383,25 @@ class CreateLimits(CreateBase, id="CreateLimits"):
             *_apply_changes(target, self.purpose, find_follow_up_changes, optional=True, name="new-limits"),
             mark,
         ]
+
+
+class DeleteStuckPods(RepairStep, id="DeleteStuckPods"):
+    """Delete each unready pod that has the mistake's template, and that its StatefulSet would wait for forever."""
+
+    label = "Delete the stuck pods of StatefulSets"
+    changes_short = "unready pods"
+    state_when_done = "the objects were reverted, and any stuck pods of StatefulSets were deleted"
+    purpose = Purpose.STUCK_PODS
+
+    def do(self, target: Target) -> Sequence[Action]:
+        """Return the actions. A refused deletion stops nothing, because the verification names the pod."""
+        return [
+            *_apply_changes(target, self.purpose, workloads.observation_changes, optional=True, name="observe"),
+            *_apply_changes(target, self.purpose, workloads.stuck_pod_changes, optional=True),
+            self.create_marker(target),
+        ]
+
+
+def without_pod_deletion(procedure: Procedure) -> Procedure:
+    """Return the procedure of a revert whose question did not say that it deletes pods."""
+    return replace(procedure, steps=tuple(step for step in procedure.steps if not isinstance(step, DeleteStuckPods)))
