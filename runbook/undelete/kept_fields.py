@@ -57,13 +57,13 @@ def describe_kept_fields(kept: Mapping[bytes, Sequence[KeptField]]) -> Iterator[
             by_reason[field.reason].append((key, field))
     for reason, (saw, do) in _NOTES.items():
         if found := by_reason[reason]:
-            listing = list_briefly(f"{label(key)} ({_describe(field)})" for key, field in found)
+            listing = list_briefly(f"{label(key)} ({describe_field(field)})" for key, field in found)
             names = list(dict.fromkeys(label(key) for key, _ in found))
             lifts = [_format_lifting(key, field) for key, field in found if reason == note_ids.BRAKES_KEPT]
             yield ParcelNote(reason, f"{saw}: {listing}", do, names, command=" && ".join(lifts))
 
 
-def _describe(field: KeptField) -> str:
+def describe_field(field: KeptField) -> str:
     """Return the field with its value. A controller's record may be a password, so its value is not shown."""
     name = format_path(field.path)
     if field.reason == note_ids.RECORDS_KEPT or not isinstance(field.value, str | int):

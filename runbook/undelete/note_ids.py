@@ -18,10 +18,14 @@ BRAKES_KEPT = "brakes-kept"
 KEPT_VALUES = (NOT_SCALED_DOWN, POLICY_KEPT, SIZE_KEPT, VERSIONS_KEPT, REPLICAS_KEPT, RECORDS_KEPT)
 """The result repeats these. The note about brakes has a command, so it is a task anyway."""
 UNATTRIBUTED = "unattributed"
+HELM_TASK = "helm-task"
 GITOPS = "gitops"
 MISTAKE_RETURNS = "mistake-returns"
 
-TASKS = (NEW_WITH_DATA,)
+TASKS = (
+    HELM_TASK,
+    NEW_WITH_DATA,
+)
 """The result of the run repeats these notes as work by hand, although they have no command."""
 
 LEFT_ALONE_FILE = "left-alone"

@@ -143,6 +143,10 @@ class ParcelBuilder:
             self._pack(deletion.metadata, key, pods.built[key], pods, part=True)
         return items
 
+    def add_new(self, key: bytes, body: Json) -> None:
+        """Add an object that no source has."""
+        self._pack(DeletionMetadata([]), key, body, rollouts.Rollouts(()), part=False)
+
     def note_left_out(self, reason: str, keys: Iterable[bytes]) -> None:
         """Name further objects in the note for this reason."""
         self._noted[reason].update(map(label, keys))

@@ -19,6 +19,8 @@ from runbook.undelete import content, erasure, managers, note_ids, selection, wo
 from runbook.undelete.cluster_objects import Resource
 from runbook.undelete.deletion import capture
 from runbook.undelete.deletion_advice import describe_new_objects
+from runbook.undelete.helm import release_of_record
+from runbook.undelete.helm_revert import revert_releases
 from runbook.undelete.item import (
     CONFLICT,
     UPDATE,
@@ -39,15 +41,20 @@ def build_parcel(
 ) -> bytes:
     """Return the parcel. The deleted objects are packed as for an undelete. Raises Refused."""
     builder = ParcelBuilder(read, keys, partial=partial, change_volume=erasure.retain_volume)
+    helm_work = revert_releases(reversal, states, read)
     created = _pack_deleted(builder, reversal, states, read)
+    for record in helm_work.records:
+        builder.add_new(record.key, record.body)
     for reason, left_out in reversal.left_out.items():
         builder.note_left_out(reason, left_out)
     for key in sorted(reversal.updates, key=lambda key: wave_of(kind_of(key)).place):
         _pack_update(builder.packer, key, reversal.updates[key])
     for key, conflict in reversal.conflicts.items():
         _pack_conflict(builder.packer, key, conflict)
-    builder.packer.add_summary(_summarize(list(reversal.updates), created))
-    for note in _find_notes(reversal, states, read):
+    builder.packer.add_summary(
+        _summarize(list(reversal.updates), [*created, *(record.key for record in helm_work.records)])
+    )
+    for note in (*helm_work.notes, *_find_notes(reversal, states, read)):
         builder.packer.add_note(note)
     return builder.build()
 
@@ -106,8 +113,10 @@ def _summarize(updated: Sequence[bytes], created: Sequence[bytes]) -> Json:
     deleted = sorted(created)
     jobs = [key for key in deleted if kind_of(key) == "jobs"]
     summary = summarize(Changes(changed=updated, deleted=deleted))
-    without_schedules = [key for key in updated if not key.startswith(CRON_JOBS)]
-    summary["named"] = summarize(Changes(changed=without_schedules, deleted=deleted, unfinished_jobs=jobs))["named"]
+    # Helm's records are Secrets, but grant no access.
+    risky_updates = [key for key in updated if not (key.startswith(CRON_JOBS) or release_of_record(key))]
+    risky_creations = [key for key in deleted if not release_of_record(key)]
+    summary["named"] = summarize(Changes(changed=risky_updates, deleted=risky_creations, unfinished_jobs=jobs))["named"]
     return summary
 
 

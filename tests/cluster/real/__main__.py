@@ -21,6 +21,7 @@ FILES = (
     "undelete_seeds.py",
     "revert.py",
     "helm.py",
+    "bad_release.py",
     "gitops.py",
     "before_the_outage.py",
     "test_meddler.py",

@@ -1,0 +1,157 @@
+"""What a revert does with the records of a Helm release."""
+
+import base64
+import gzip
+import json
+
+import pytest
+
+from runbook.undelete import note_ids, parcel, updates
+from tests.support.deleted_shop import SHOP, make_object
+from tests.unit.undelete.test_revert import find_note, list_work, mark_revision, select
+
+MARKS = {"annotations": {"meta.helm.sh/release-name": "shop", "meta.helm.sh/release-namespace": "shop"}}
+HOOK = {"kind": "Job", "name": "migrate-back", "events": ["pre-rollback"]}
+ROLLBACK = "helm rollback shop 1 -n shop"
+GET_VALUES = "helm get values shop --revision 1 -n shop"
+
+
+def make_chart(value, size="1Gi"):
+    claim_spec = {"resources": {"requests": {"storage": size}}}
+    return [
+        make_object("ConfigMap", "prices", {**MARKS, "uid": "prices"}, data={"value": value}),
+        make_object("ConfigMap", "texts", {**MARKS, "uid": "texts"}, data={"value": value}),
+        make_object("PersistentVolumeClaim", "orders", {**MARKS, "uid": "orders"}, spec=claim_spec),
+    ]
+
+
+def make_record(revision, status, value, *, kind="Secret", manager="Helm", hooks=()):
+    manifest = "".join(f"---\n# Source: all.yaml\n{json.dumps(body)}\n" for body in make_chart(value))
+    content = {"name": "shop", "version": revision, "config": {"value": value}, "chart": {"metadata": {"name": "shop"}}}
+    content |= {"info": {"status": status}, "manifest": manifest, "hooks": hooks, "apply_method": "ssa"}
+    text = base64.b64encode(gzip.compress(json.dumps(content).encode(), mtime=0))
+    labels = {"owner": "helm", "name": "shop", "version": str(revision), "status": status, "team": value}
+    managers = [{"manager": manager, "operation": "Update", "apiVersion": "v1"}]
+    metadata = {"labels": labels, "uid": f"record-{revision}", "managedFields": managers}
+    data = {"release": (base64.b64encode(text) if kind == "Secret" else text).decode()}
+    return make_object(kind, f"sh.helm.release.v1.shop.v{revision}", metadata, data=data)
+
+
+def decode(record):
+    text = record["data"]["release"]
+    return json.loads(gzip.decompress(base64.b64decode(base64.b64decode(text) if record["kind"] == "Secret" else text)))
+
+
+def upgrade(world, *, ends_as="deployed", size="1Gi", **record):
+    """Install and upgrade in the order of Helm's writes. Return the revisions before and after the upgrade."""
+    world.put(SHOP, *make_chart("good"), make_record(1, "deployed", "good", **record))
+    before = mark_revision(world)
+    world.put(make_record(2, "pending-upgrade", "bad", **record), *make_chart("bad", size))
+    if ends_as == "deployed":
+        world.put(make_record(1, "superseded", "good", **record))
+    world.put(make_record(2, ends_as, "bad", **record))
+    return before, mark_revision(world)
+
+
+def list_added(packed):
+    return [body for _, body in parcel.read_bodies(packed)]
+
+
+def list_tasks(packed):
+    return [note for note in parcel.read_notes(packed) if note.id == note_ids.HELM_TASK]
+
+
+@pytest.mark.parametrize("kind", ["Secret", "ConfigMap"])
+def test_a_revert_adds_a_revision_with_the_earlier_values_and_supersedes_the_bad_one(world, kind):
+    before, through = upgrade(world, kind=kind)
+    packed = select(world, before, through=through)
+
+    (added,) = list_added(packed)
+    earlier = decode(make_record(1, "deployed", "good"))
+    assert added["metadata"]["name"] == "sh.helm.release.v1.shop.v3"
+    assert added["metadata"]["labels"].items() >= {"version": "3", "status": "deployed", "team": "good"}.items()
+    assert decode(added) | {"info": None} == earlier | {"version": 3, "info": None}
+    assert decode(added)["info"]["status"] == "deployed"
+
+    requests = {update.id.name: update.request for update in updates.parse_updates(parcel.read_update_lines(packed))}
+    assert set(requests) == {"prices", "texts", "sh.helm.release.v1.shop.v2"}
+    assert decode(requests["sh.helm.release.v1.shop.v2"]) == decode(make_record(2, "superseded", "bad"))
+    assert find_note(packed, note_ids.NEW) is None
+    assert list_tasks(packed) == []
+
+
+def test_after_a_failed_upgrade_the_revision_that_is_still_deployed_is_superseded(world):
+    before, through = upgrade(world, ends_as="failed")
+    work = list_work(select(world, before, through=through))
+    assert work["sh.helm.release.v1.shop.v1"] == "update"
+    assert work["sh.helm.release.v1.shop.v3"] == "create"
+
+
+def test_the_revision_is_added_although_the_records_were_written_outside_the_moments(world):
+    before, through = upgrade(world)
+    assert list_added(select(world, before + 1, through=through - 2))
+
+
+def test_a_narrower_selection_from_the_saved_copy_still_knows_the_release(world):
+    before, through = upgrade(world)
+    select(world, before, through=through)
+    world.compact()
+    assert list_added(select(world, before, through=through))
+    assert [task.command for task in list_tasks(select(world, before, "cm/shop/prices", through=through))] == [ROLLBACK]
+
+
+@pytest.mark.parametrize(
+    ("record", "later", "target", "command"),
+    [
+        pytest.param({"ends_as": "pending-upgrade"}, [], "namespace/shop", ROLLBACK, id="it is pending"),
+        pytest.param({"manager": "helm-controller"}, [], "namespace/shop", GET_VALUES, id="Flux owns it"),
+        pytest.param({}, [make_record(3, "deployed", "later")], "namespace/shop", GET_VALUES, id="a later upgrade"),
+        pytest.param({}, make_chart("third")[:1], "namespace/shop", ROLLBACK, id="a conflict"),
+        pytest.param({}, [], "configmap/shop/prices", ROLLBACK, id="an object is not selected"),
+        pytest.param({"size": "9Gi"}, make_chart("third")[:1], "namespace/shop", GET_VALUES, id="Helm cannot go back"),
+    ],
+)
+def test_a_task_takes_the_place_of_the_revision(world, record, later, target, command):
+    before, through = upgrade(world, **record)
+    world.put(*later)
+    packed = select(world, before, target, through=through)
+    assert [task.command for task in list_tasks(packed)] == [command]
+    assert not any(name.startswith("sh.helm") for name in list_work(packed))
+    assert find_note(packed, note_ids.NEW) is None
+
+
+def test_a_record_in_another_format_leads_to_a_task(world):
+    before, through = upgrade(world)
+    world.put(make_record(2, "deployed", "bad") | {"data": {"release": "bm8="}})
+    assert [task.command for task in list_tasks(select(world, before, through=through))] == [ROLLBACK]
+
+
+def test_a_release_that_has_its_earlier_values_again_needs_nothing(world):
+    before, through = upgrade(world)
+    world.put(make_record(2, "superseded", "bad"), make_record(3, "deployed", "good"))
+    packed = select(world, before, through=through)
+    assert list_added(packed) == []
+    assert list_tasks(packed) == []
+
+
+def test_an_edit_by_hand_is_no_upgrade(world):
+    upgrade(world, ends_as="failed")
+    before = mark_revision(world)
+    world.put(*make_chart("edited"))
+    packed = select(world, before)
+    assert list_work(packed) == {"prices": "update", "texts": "update"}
+    assert list_tasks(packed) == []
+
+
+def test_an_enlarged_claim_does_not_prevent_the_revision_and_a_task_names_its_size(world):
+    before, through = upgrade(world, size="9Gi")
+    packed = select(world, before, through=through)
+    (task,) = list_tasks(packed)
+    assert list_added(packed)
+    assert "9Gi" in task.do
+
+
+def test_the_rollback_hooks_are_named(world):
+    before, through = upgrade(world, hooks=[HOOK, {**HOOK, "name": "migrate", "events": ["pre-upgrade"]}])
+    (task,) = list_tasks(select(world, before, through=through))
+    assert task.saw.endswith(": job/migrate-back")
