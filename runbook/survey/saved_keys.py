@@ -31,7 +31,7 @@ FORMS: Forms = {
     Facts: Form("hosts not_checked etcd kubeadm_version line blockers", when_set="overloads"),
     HostFacts: Form(
         "place machine disks kubelet services logged certificates member api routes requests nodes usage former",
-        when_set="kept",
+        when_set="kept damaged_keys",
         left_out="setup roster registered kubeadm data named_file secrets backups inventory unseen overload",
     ),
     certificates.Certificates: Form("now files not_renewable", when_set="not_links"),

@@ -218,8 +218,8 @@ class ParcelBuilder:
                 raise Refused("the value has no valid apiVersion, kind and name", reference="object-undecodable")
         except Refused as error:
             if not self._partial:
-                message = f"{label(key)}: {error.message}; the API server cannot show revision {index.revision} of it"
-                raise Refused(message, reference="undelete-unreadable") from None
+                remark = f"; the API server cannot show revision {index.revision} of it"
+                raise selection.refuse_unreadable(key, error, remark) from None
             self._noted[UNREADABLE].add(label(key))
             return None
         if decoded.unknown:

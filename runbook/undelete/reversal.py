@@ -17,7 +17,7 @@ from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind
 from runbook.etcd_files.objects import controlled
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
-from runbook.etcd_files.objects.index import Index, label
+from runbook.etcd_files.objects.index import Index
 from runbook.etcd_files.objects.order import Wave, wave_of
 from runbook.model.object_name import ObjectName
 from runbook.model.repairs import ALL_OBJECTS
@@ -161,7 +161,7 @@ class ReversalFinder:
                 self._judge(key)
             except Refused as error:
                 if not self._partial:
-                    raise Refused(f"{label(key)}: {error.message}", reference="undelete-unreadable") from None
+                    raise selection.refuse_unreadable(key, error) from None
                 self._reversal.left_out[roles.UNREADABLE].add(key)
         if states.is_after_restore:
             self._add_prerequisites()

@@ -45,15 +45,14 @@ def build_parcel(
     created = _pack_deleted(builder, reversal, states, read)
     for record in helm_work.records:
         builder.add_new(record.key, record.body)
+        created.append(record.key)
     for reason, left_out in reversal.left_out.items():
         builder.note_left_out(reason, left_out)
     for key in sorted(reversal.updates, key=lambda key: wave_of(kind_of(key)).place):
         _pack_update(builder.packer, key, reversal.updates[key])
     for key, conflict in reversal.conflicts.items():
         _pack_conflict(builder.packer, key, conflict)
-    builder.packer.add_summary(
-        _summarize(list(reversal.updates), [*created, *(record.key for record in helm_work.records)])
-    )
+    builder.packer.add_summary(_summarize(list(reversal.updates), created))
     for note in (*helm_work.notes, *_find_notes(reversal, states, read)):
         builder.packer.add_note(note)
     return builder.build()

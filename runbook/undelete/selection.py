@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from runbook.base.errors import Refused
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of, parts_of
 from runbook.etcd_files.objects.decoding import Decoded, Json
-from runbook.etcd_files.objects.index import Index
+from runbook.etcd_files.objects.index import Index, label
 from runbook.etcd_files.objects.order import DEFINITIONS
 from runbook.model.object_name import ObjectName
 from runbook.undelete.history import DeletionHistory
@@ -57,6 +57,13 @@ def read_or_empty(read: ReadObject, index: Index, key: bytes) -> Json:
         with contextlib.suppress(Refused):
             return read(index, key).body
     return {"metadata": {}}
+
+
+def refuse_unreadable(key: bytes, error: Refused, remark: str = "") -> Refused:
+    """Return the refusal for an object that an undelete or a revert needs, and cannot read."""
+    if error.reference in ("object-encrypted", "object-needs-kms"):
+        return Refused(f"{label(key)}: {error.message}{remark}", reference="undelete-unreadable")
+    return Refused(f"{key.decode(errors='backslashreplace')}: {error.message}", reference="undelete-undecodable")
 
 
 def content_filter(roots: Collection[bytes]) -> Callable[[bytes], bool]:

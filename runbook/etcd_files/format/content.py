@@ -172,6 +172,13 @@ def kind_of_place(place: str) -> str:
     return f"{resource}.{group}" if slash else group or "other"
 
 
+def place_of_kind(kind: str) -> str:
+    """Return the path below ``/registry`` for a kind, as :func:`kind_of_place` names it."""
+    resource, dot, group = kind.partition(".")
+    usual_place = f"{group}/{resource}" if dot else resource
+    return next((place for place, renamed in _RENAMED_KINDS.items() if renamed == kind), usual_place)
+
+
 def read(path: Path, wanted: Collection[str] = ()) -> Content:
     """Read a snapshot; ``wanted`` are etcd keys to look for.
 

@@ -212,3 +212,12 @@ def _steps_to_bind_admins(facts: Facts) -> tuple[NextStep, ...]:
             command = ssh_command(host.place, "kubectl", f"--kubeconfig={file.path}", *kubeadm_objects.BIND_ADMINS)
             return (NextStep(command, "gives the admin its rights again"),)
     return ()
+
+
+@Analyzer
+def damaged_objects(facts: Facts) -> Iterator[Problem]:
+    """Name the keys whose values keep the API servers from listing their kinds."""
+    for host in facts.hosts:
+        if host.damaged_keys:
+            evidence = f"etcd on {host.name} has a value that cannot be decoded at {listed(host.damaged_keys)}"
+            yield causes.OBJECT_DAMAGED.report("", evidence)

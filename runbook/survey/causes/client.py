@@ -179,13 +179,20 @@ CONTROLLER_REFUSED = Cause(
     found_in=(LogKind.RUNNING,),
     symptoms=('User "system:kube-scheduler" cannot create resource "pods/binding"',),
 )
+OBJECT_DAMAGED = Cause(
+    id="object-damaged",
+    layer=Layer.CLIENT,
+    title="The stored value of an object is damaged, so its kind cannot be listed",
+    remedy="save a snapshot. If the object is a PersistentVolumeClaim or owns any, set the reclaim policy of those "
+    "volumes to Retain. Then remove the key with `etcdctl del`, which also makes Kubernetes remove what the object "
+    "owns, such as a Deployment's pods. Bring it back with `runbook undelete`, and name an older backup with --snapshot",
+)
 KIND_UNREADABLE = Cause(
     id="kind-unreadable",
     layer=Layer.CLIENT,
     title="An API server cannot list the objects of one kind",
-    remedy="start the conversion webhook, or put back the version or the encryption key that the error names; if one "
-    "object is damaged, take a backup, and delete its key with etcdctl",
-    follows_from=lambda _, other: other.id == SECRETS_UNREADABLE.id,
+    remedy="start the conversion webhook, or put back the version or the encryption key that the error names",
+    follows_from=lambda _, other: other.id in (SECRETS_UNREADABLE.id, OBJECT_DAMAGED.id),
     # An error about a Secret may quote it.
     pattern=r"cacher \((?!secrets)[^)]*\): unexpected ListAndWatch error.*"
     "(?:conversion|convert|decod|unmarshal|proto: |no kind|transform|corrupt|json parse|yaml: )",

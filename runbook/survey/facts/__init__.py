@@ -50,6 +50,8 @@ class HostFacts:
     requests: ClusterRequests | None = None
     nodes: Nodes | None = None
     usage: DatabaseUsage | None = None
+    damaged_keys: tuple[str, ...] | None = None
+    """The keys in etcd whose values cannot be decoded, among the kinds that an API server cannot list."""
 
     former: FormerManifestChoice | None = None
     """Only triage searches for former manifests, and only where the other facts call for it."""
