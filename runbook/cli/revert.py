@@ -67,8 +67,8 @@ def _parse_moment(_context: click.Context, option: click.Parameter, text: str | 
     metavar="MOMENT",
     callback=_parse_moment,
     help=(
-        "The end of the mistake. Only objects that changed between --to and this moment are reverted. With --run, "
-        "only objects that changed after this moment come back. A time is rounded up."
+        "The end of the mistake. A time is rounded up. runbook undoes the mistake, and keeps later work. With --run, "
+        "it brings that later work back without the mistake."
     ),
 )
 @click.option("--run", "run_id", metavar="RUN", help="Bring back the work that this restore has lost.")
@@ -114,11 +114,12 @@ def revert(
 ) -> None:
     """Put objects back into an earlier state, through the API. There is no outage, and later work is kept.
 
-    runbook updates the objects that were changed, and creates the objects that were deleted. It never deletes an
-    object. It lists the objects that are new, with the command that deletes them.
+    runbook puts back the fields that the mistake has changed, and creates the objects that it has deleted. It then
+    waits until the workloads have recovered. It deletes nothing but a StatefulSet's stuck pods. It lists the objects
+    that are new, with a command that deletes those without data.
 
-    With --through, an object that has changed again after the mistake is a conflict: it is left alone, and the command
-    ends with 7. Without --through, every difference is reverted, so you must give OBJECT or -n.
+    With --through, an object is a conflict if one of the mistake's fields has changed again. It is left alone, and the
+    command ends with 7. Without --through, every difference is reverted, so you must give OBJECT or -n.
 
     OBJECT is namespace/NAME, crd/NAME, KIND/NAMESPACE/NAME, KIND/NAME with -n, or a whole KIND.
     """

@@ -6,7 +6,8 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.errors import NextStep
 from runbook.guidance.ignored_checks import advice_to_ignore
-from runbook.model.finding import OTHER_SOURCES, Finding
+from runbook.model.finding import OTHER_SOURCES, PARTIAL_PASSES, Finding
+from runbook.model.repairs import Revert
 
 
 def add_ways_past_checks(
@@ -19,7 +20,15 @@ def add_ways_past_checks(
     """
     if other_sources := list(_advise_other_sources(findings, command)):
         steps = [step for step in steps if NextStep(step).verb not in ("run", "preview")]
-    return (*other_sources, *steps, *advice_to_ignore(findings, command))
+    return (*other_sources, *_advise_partial(findings, command), *steps, *advice_to_ignore(findings, command))
+
+
+def _advise_partial(findings: Sequence[Finding], command: NextStep) -> Iterator[NextStep]:
+    """Yield the revert without the refused objects. A plan that is run from its file needs `partial: true` instead."""
+    if command.verb == Revert.verb and any(finding.has_mark(PARTIAL_PASSES) for finding in findings):
+        yield command.replacing(
+            {"--partial": True}, "reverts all other objects, and leaves the refused ones as they are"
+        )
 
 
 def _advise_other_sources(findings: Sequence[Finding], command: NextStep) -> Iterator[NextStep]:

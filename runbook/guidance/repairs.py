@@ -14,7 +14,7 @@ from runbook.guidance.repair_outcome import STILL_DOWN, last_verification, leave
 from runbook.model import check_ids, command_lines, repair_order
 from runbook.model.finding import NOT_BACK
 from runbook.model.reason import LEARNER_DIFFERS
-from runbook.model.repairs import Revert, repairs_in_header
+from runbook.model.repairs import Revert, name_operation, repairs_in_header
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Scope, Step
@@ -99,6 +99,7 @@ def needs_any_of(history: RunHistory, names: Sequence[str]) -> bool:
 def list_statements(history: RunHistory) -> list[str]:
     """Return what the run's state means for the cluster."""
     irreversible = irreversible_changes(history)
+    noun = name_operation(history.header)
     kept_notes = []
     touches_services = stops_services(history.header)
     if has_changed_cluster(history) and not (history.closed or history.finishing):
@@ -114,11 +115,11 @@ def list_statements(history: RunHistory) -> list[str]:
             )
         repair_names = listed(str(repair) for repair in history.repairs)
         if any(finding.data.get(NOT_BACK) for finding in last_verification(history)):
-            return [f"the repair has ended, but not every object is as it was: {repair_names}", *kept_notes]
+            return [f"the {noun} has ended, but not every object is as it was: {repair_names}", *kept_notes]
         if leaves_cluster_down(history):
             return [f"{STILL_DOWN}, although the repair's steps are done: {repair_names}", *kept_notes]
         verified_at = format_timestamp(history.done_at(history.step_with_effect(Effect.VERIFIES)))
-        return [f"the repair was verified at {verified_at}: {repair_names}", *_describe_room(history), *kept_notes]
+        return [f"the {noun} was verified at {verified_at}: {repair_names}", *_describe_room(history), *kept_notes]
     if not has_changed_cluster(history):
         return [UNCHANGED]
     if history.status == RunStatus.ROLLED_BACK:
@@ -126,7 +127,7 @@ def list_statements(history: RunHistory) -> list[str]:
         not_undone = [
             step.name() for step in acted_steps if step.undo_short and not _is_undone_everywhere(history, step)
         ]
-        headline = "the repair was given up" if irreversible or not_undone else "the repair was undone"
+        headline = f"the {noun} was given up" if irreversible or not_undone else f"the {noun} was undone"
         remains = dict.fromkeys(history.repairs[step.repair_index].remains_after_undo for step in acted_steps)
         lines = [headline, *irreversible, *filter(None, remains)]
         if not_undone:
@@ -136,12 +137,12 @@ def list_statements(history: RunHistory) -> list[str]:
         return [*lines, *kept_notes]
     if all(history.steps.get(step.id()) in FINISHED for step in _repair_steps(history)):
         down = ["the cluster is down"] if leaves_cluster_down(history) else []
-        return [*down, "all steps of the repair are done, but it is not verified", *kept_notes]
+        return [*down, f"all steps of the {noun} are done, but it is not verified", *kept_notes]
     consequence = (
         "services on its hosts may be stopped" if touches_services else "objects may be missing, but nothing is stopped"
     )
     return [
-        f"the repair is not finished: {consequence}",
+        f"the {noun} is not finished: {consequence}",
         *filter(None, [describe_etcd_service(history)]),
         *irreversible,
         *kept_notes,
@@ -187,7 +188,7 @@ def describe_purpose(history: RunHistory) -> list[str]:
         return []
     voters = before_the_run.voters_before_repair(history)
     diagnosis = [f"{voters.description[:1].upper()}{voters.description[1:]}."] if voters else []
-    return [*diagnosis, f"The repair: {listed(str(repair) for repair in history.repairs)}."]
+    return [*diagnosis, f"The {name_operation(history.header)}: {listed(str(repair) for repair in history.repairs)}."]
 
 
 def rollback_command(history: RunHistory, run_id: str) -> NextStep:
@@ -196,14 +197,14 @@ def rollback_command(history: RunHistory, run_id: str) -> NextStep:
         return NextStep(
             f"runbook rollback {run_id} --give-up", "unlocks the hosts, and undoes only the steps that can be undone"
         )
-    return NextStep(f"runbook rollback {run_id}", "undoes the repair")
+    return NextStep(f"runbook rollback {run_id}", f"undoes the {name_operation(history.header)}")
 
 
 def refused_undo_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     """Return the next steps if a step's guard refuses the rollback. The last one ends the run in any case."""
     retry_step = NextStep(f"runbook rollback {run_id}", "only after you have fixed the problems above")
-    resume = NextStep(f"runbook resume {run_id}", "completes the repair instead")
-    finish_note = "keeps the repair, and closes the run"
+    resume = NextStep(f"runbook resume {run_id}", f"completes the {name_operation(history.header)} instead")
+    finish_note = f"keeps the {name_operation(history.header)}, and closes the run"
     if history.status == RunStatus.COMPLETE:
         return retry_step, NextStep(f"runbook finish {run_id}{' --accept' if history.absent else ''}", finish_note)
     if history.status == RunStatus.UNVERIFIED:
@@ -254,7 +255,10 @@ def _init_restore_command(history: RunHistory) -> NextStep:
 def advice_for_repair(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     """Return the next steps for a repair that is not closed; nothing where those of a restore apply."""
     report = NextStep(f"runbook report {run_id}", "shows the timeline, for the post-mortem")
-    finish = NextStep(f"runbook finish {run_id}", "when the cluster is healthy: removes what the repair has kept")
+    finish = NextStep(
+        f"runbook finish {run_id}",
+        f"when the cluster is healthy: removes what the {name_operation(history.header)} has kept",
+    )
     if history.status == RunStatus.HALTED and history.reason == LEARNER_DIFFERS:
         return rollback_command(history, run_id), _init_restore_command(history)
     if history.status == RunStatus.COMPLETE and not history.absent:

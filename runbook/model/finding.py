@@ -91,6 +91,8 @@ UNKNOWN_ANSWER: Mapping[str, Any] = {"unknown": True}
 """The ``data`` of the finding that a guard's own command on a host has failed or timed out."""
 OTHER_SOURCES = "other_sources"
 """In the data of a blocking finding: the values of ``--snapshot`` that pass its check, each with its consequence."""
+PARTIAL_PASSES: Mapping[str, Any] = {"partial_passes": True}
+"""In the data of a blocking finding: it only warns with ``--partial``."""
 TASK = "task"
 """In the data of a finding: the reason and the command of work by hand that is left after the run."""
 KUBE_PROXY, CNI, GITOPS, OLD_ADDRESSES = "kube_proxy", "cni", "gitops", "old_addresses"

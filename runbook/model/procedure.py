@@ -9,9 +9,13 @@ from itertools import takewhile
 
 from runbook.model.check import CheckList, CheckStep
 from runbook.model.generation import Generation
+from runbook.model.plan import Plan
 from runbook.model.step import EMPTY_PROBE, Command, Effect, Probe, Step, Target
 
 _EDITING = frozenset((Effect.STAGES_EDITS, Effect.WRITES_EDITS))
+
+IDLE_STEPS = "idle_steps"
+"""In a journal's first line: the steps that have no work."""
 
 
 @dataclass(frozen=True)
@@ -117,6 +121,10 @@ class Procedure:
         if step is None:
             return step_id
         return step.title() if step.is_own else step.name()
+
+    def list_idle_steps(self, plan: Plan) -> list[str]:
+        """Return the IDs of the steps that have no work in this plan."""
+        return [step.id() for step in self.steps if not step.has_work(plan)]
 
     def find_step(self, step_id: str) -> Step | None:
         """Return a step by its id, or None."""

@@ -57,6 +57,9 @@ class Repair:
 
     verb: ClassVar[str]
     """The key of the entry, whose value is ``target``."""
+    noun: ClassVar[str] = "repair"
+    """What messages call a run with such entries."""
+    question: ClassVar[str] = "Repair this cluster?"
     options: ClassVar[tuple[str, ...]] = ()
     """The further keys that the entry takes."""
     title: ClassVar[str] = "{verb} {target}"

@@ -322,6 +322,8 @@ class Revert(Undelete):
     """The data that a restore has put in place, if the source is the data that the restore has replaced."""
 
     verb, options = "revert", (*Undelete.options, "through", "restored")
+    noun = "revert"
+    question = "Revert these objects?"
     remains_after_undo = "changes that somebody has made since the revert stay"
 
     def __str__(self) -> str:
@@ -506,6 +508,11 @@ def repair_from_values(verb: str, values: Mapping[str, Any]) -> Repair:
 def repairs_for_journal(repairs: Sequence[Repair]) -> list[dict[str, Any]]:
     """Return the repairs for the first line of a journal."""
     return [{"verb": repair.verb, **to_plain(repair, forms=FORMS)} for repair in repairs]
+
+
+def name_operation(header: Mapping[str, Any]) -> str:
+    """Return what messages call the run with this first line: a restore, a repair or a revert."""
+    return next((repair.noun for repair in repairs_in_header(header)), "restore")
 
 
 def repairs_in_header(header: Mapping[str, Any]) -> tuple[Repair, ...]:

@@ -126,6 +126,8 @@ class StepState(StrEnum):
 
 
 STEP_STATES = tuple(StepState)
+UNEVENTFUL = (StepState.ACTING, StepState.DONE, StepState.SKIPPED, StepState.UNDOING, StepState.UNDONE)
+"""The states that a step without work passes through unless something fails."""
 FINISHED = (StepState.DONE, StepState.SKIPPED)
 """The states of a step that has nothing left to do."""
 NOT_BEGUN = (StepState.PENDING, StepState.BLOCKED)

@@ -524,6 +524,10 @@ class Step(ABC):
         """Return the short title."""
         return self.short_title or self.title()
 
+    def has_work(self, plan: Plan) -> bool:
+        """Return False if the step is known to change nothing. It still runs, but no screen shows it."""
+        return True
+
     def describe_changes(self) -> str:
         """Return what the step changes, in a few words."""
         return self.changes_short or "see --commands"

@@ -10,7 +10,7 @@ from runbook.guidance.stakes import ACCEPTED_STAKES_KEY
 from runbook.model.edits import PROTECTS
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
-from runbook.model.procedure import Procedure
+from runbook.model.procedure import IDLE_STEPS, Procedure
 from runbook.model.repairs import repairs_for_journal
 from runbook.model.stakes import Stakes
 from runbook.model.step import RunInputs
@@ -58,6 +58,8 @@ def build_header(
     }
     if inputs.ignored_checks:
         header[IGNORED_CHECKS] = list(inputs.ignored_checks)
+    if idle_steps := prepared.procedure.list_idle_steps(plan):
+        header[IDLE_STEPS] = idle_steps
     if accepted:
         header[ACCEPTED_STAKES_KEY] = accepted.to_stored()
     if plan.repair:

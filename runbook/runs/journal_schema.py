@@ -139,6 +139,7 @@ OPTIONAL_FIELDS: Mapping[str, TypeCheck] = {
     "etcd_unit": _is_text,
     "workers": _is_text_list,
     "left_out": _is_text_list,
+    "idle_steps": _is_text_list,
     "ignored_checks": _is_text_list,
     OWN_STEPS: is_step_listing,
     SKIPPED_STEPS: _is_text_list,

@@ -219,6 +219,13 @@ def read_notes(packed: bytes) -> list[ParcelNote]:
     return [ParcelNote(**json.loads(text)) for text in _read_tagged(packed, b"note\t")]
 
 
+def read_purposes(packed: bytes) -> set[str]:
+    """Return the purposes of the looks that concern any object."""
+    with gzip.open(io.BytesIO(packed)) as file:
+        index = takewhile(lambda line: line != b"end\n", file)
+        return {line.split(b"\t")[1].decode() for line in index if line.startswith(b"scope\t")}
+
+
 def read_format(packed: bytes) -> str:
     """Return the name of a file's format."""
     return next(_read_tagged(packed, b"format\t")).strip()

@@ -22,6 +22,8 @@ from runbook.guidance.outage import (
 )
 from runbook.model.events import Event
 from runbook.model.plan import Plan
+from runbook.model.procedure import IDLE_STEPS
+from runbook.model.repairs import name_operation
 from runbook.model.run_status import UNDER_WAY, RunStatus
 from runbook.model.states import StepState
 from runbook.procedures.registry import procedure_of_run
@@ -196,7 +198,7 @@ def _list_rows(document: Mapping[str, Any], history: RunHistory, *, were_hosts_a
         ("plan", document["plan"] + (f", ticket {document['ticket']}" if document["ticket"] else "")),
         *_labelled("snapshot", [document["snapshot"]] if document["snapshot"] else []),
         *_labelled("custom steps", own_steps.format_overview(history)),
-        *_labelled("repair", [str(repair) for repair in history.repairs]),
+        *_labelled(name_operation(history.header), [str(repair) for repair in history.repairs]),
         *_labelled("outage", [] if history.repairs or history.is_on_fresh_hosts else [_describe_outage(history)]),
         *_host_rows(history),
         *_labelled("absent", explanation.absent_node_notes(history)),
@@ -319,6 +321,7 @@ def _describe_step(document: Mapping[str, Any], history: RunHistory) -> str:
     if not step:
         return document["step"] or "none started"
     step_ids = [other_step.id() for other_step in procedure.steps]
+    step_ids = [step_id for step_id in step_ids if step_id not in history.header.get(IDLE_STEPS, ())]
     place = f" ({step_ids.index(step.id()) + 1} of {len(step_ids)})" if step.id() in step_ids else ""
     if record := history.own_steps.get(step.id()):
         return f"{step.name()}{place}: {own_steps.outcome_of(record).replace('-', ' ')}"

@@ -11,11 +11,11 @@ from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
 from runbook.checks.surveyed import ExaminingCheck, Surveyed
 from runbook.checks.undelete.afterwards import CHECK_AND_RESUME, with_names
-from runbook.checks.undelete.beforehand import LIVE_OBJECTS, NOTHING_TO_UNDELETE
+from runbook.checks.undelete.beforehand import LIVE_OBJECTS, MAX_JOURNALLED_NAMES, NOTHING_TO_UNDELETE
 from runbook.etcd_files.objects.decoding import Json
 from runbook.model import check_ids
 from runbook.model.check import UNVERIFIED_RESULT, Answers
-from runbook.model.finding import Finding, Rank
+from runbook.model.finding import PARTIAL_PASSES, Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
@@ -117,7 +117,10 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
         data = _list_names("refused", list(refused))
         if cluster_objects.is_partial(plan):
             return self.warns("", f"{saw}; these objects are left as they are", do, data)
-        return replace(self.blocks("", saw, f"{_PARTIAL_FIRST}. To revert these objects too, {do}"), data=data)
+        return replace(
+            self.blocks("", saw, f"{_PARTIAL_FIRST}. To revert these objects too, {do}"),
+            data={**data, **PARTIAL_PASSES},
+        )
 
     def _parse_cluster(self, plan: Plan, answers: Answers) -> ClusterObjects | None:
         for live in LIVE_OBJECTS.of(answers).values():
@@ -191,8 +194,9 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
         if isinstance(outcomes, ParseError):
             yield self.blocks("", f"cannot list the objects: {outcomes}", CHECK_AND_RESUME)
             return
-        count = len(outcomes.get(_Outcome.REVERTED, ())) + len(outcomes.get(_Outcome.UNMANAGED, ()))
-        yield self.ok("", f"this run has reverted {plural(count, 'object')}", {"reverted": count})
+        reverted = [*outcomes.get(_Outcome.REVERTED, ()), *outcomes.get(_Outcome.UNMANAGED, ())]
+        data = {"reverted": len(reverted), "names": [str(name) for name in reverted[:MAX_JOURNALLED_NAMES]]}
+        yield self.ok("", f"this run has reverted {plural(len(reverted), 'object')}", data)
         reports = {
             _Outcome.CONFLICT: (
                 self.blocks,

@@ -185,7 +185,8 @@ OBJECT_DAMAGED = Cause(
     title="The stored value of an object is damaged, so its kind cannot be listed",
     remedy="save a snapshot. If the object is a PersistentVolumeClaim or owns any, set the reclaim policy of those "
     "volumes to Retain. Then remove the key with `etcdctl del`, which also makes Kubernetes remove what the object "
-    "owns, such as a Deployment's pods. Bring it back with `runbook undelete`, and name an older backup with --snapshot",
+    "owns, such as a Deployment's pods. Bring it back with `runbook undelete`, and name an older backup with "
+    "--snapshot",
 )
 KIND_UNREADABLE = Cause(
     id="kind-unreadable",

@@ -28,9 +28,20 @@ PHASES = {
 }
 
 
+def describe_phases(plan: Plan) -> dict[Phase, str]:
+    """Return the heading of each phase."""
+    if not cluster_objects.revert_entries(plan):
+        return PHASES
+    return PHASES | {
+        Phase.PREPARE: "PREPARE: no object is changed yet",
+        Phase.REPAIR: "REVERT: the steps run one after the other",
+        Phase.VERIFY: "VERIFY: the objects and their workloads are checked",
+    }
+
+
 def list_repairs(plan: Plan) -> list[tuple[str, str]]:
     """Return the repairs, with a label on the first."""
-    return [("" if index else "repair", printable(str(repair))) for index, repair in enumerate(plan.repair)]
+    return [("" if index else repair.noun, printable(str(repair))) for index, repair in enumerate(plan.repair)]
 
 
 def describe_impact(plan: Plan) -> list[str]:
@@ -107,9 +118,10 @@ def summarize_stakes(
         or other_data_dirs
         or "the cluster's current data; no backup is restored"
     )
+    noun = plan.repair[0].noun
     summary = [
         cluster_row(plan, inputs),
-        SummaryRow("Repair", "; ".join(map(str, plan.repair))),
+        SummaryRow(noun.capitalize(), "; ".join(str(repair).removeprefix(f"{noun} ") for repair in plan.repair)),
         SummaryRow("Source", source),
         SummaryRow(
             "You lose", f"any write that {other_data_dirs} lacks" if other_data_dirs else _describe_loss(plan, newer)
@@ -139,7 +151,7 @@ def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:
     elif joining := listed(repair.target for repair in plan.repair if repair.adds_member):
         lost.append(f"none of the cluster's data; any old data on {joining} is set aside")
     if any(isinstance(repair, Revert) for repair in plan.repair):
-        lost.append("the present content of the reverted objects, which a rollback puts back")
+        lost.append("only the values that the revert replaces. A rollback brings them back")
     if any(repair.defragments for repair in plan.repair):
         lost.append("etcd's old revisions, which are compacted")
     return "; ".join(lost) or "no data, because this repair replaces no member's data"
@@ -154,6 +166,6 @@ def format_prompt(plan: Plan, inputs: RunInputs, procedure: Procedure, findings:
         *screen.wrap(describe_kept_files(plan)),
         *format_rows(screen, [SummaryRow("Checks", everything.describe_minor_warnings())]),
         *at_stake.lines(screen),
-        *screen.wrap(f"Repair this cluster? {at_stake.reminder(screen)}"),
+        *screen.wrap(f"{plan.repair[0].question} {at_stake.reminder(screen)}"),
     ]
     return visible("\n".join(lines))

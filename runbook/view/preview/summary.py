@@ -5,7 +5,7 @@ At most 60 lines for three hosts. ``text`` has every command and every script; t
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from runbook.base.layout import Screen
 from runbook.base.text import columns, listed, plural, printable, visible
@@ -57,7 +57,7 @@ def render(
         *format_head(outline, note, checked),
         "",
         *(row for line in _format_hosts(outline) for row in screen.wrap(line)),
-        *_format_steps(outline, screen),
+        *_format_steps(outline, screen, procedure.list_idle_steps(checked.plan if checked else plan)),
         *_format_own_steps(plan, screen),
         "",
         *(row for line in notes for row in screen.wrap(line)),
@@ -71,7 +71,7 @@ def render(
 
 def _describe_impact(plan: Plan, estimate: str) -> list[str]:
     if plan.repair:
-        return ["During the repair:", *(f"  - {line}" for line in repair.describe_impact(plan))]
+        return [f"During the {plan.repair[0].noun}:", *(f"  - {line}" for line in repair.describe_impact(plan))]
     lines = []
     if not plan.fresh_hosts:
         lines += [f"Time: {estimate}.", "During the outage:", *(f"  - {line}" for line in OUTAGE_EFFECTS)]
@@ -121,14 +121,15 @@ def _remark_on_hosts(outline: RunOutline) -> Iterator[str]:
         yield from (f"  writes {line}" for line in fresh_hosts.list_written_files(plan))
 
 
-def _format_steps(outline: RunOutline, screen: Screen) -> Iterator[str]:
+def _format_steps(outline: RunOutline, screen: Screen, idle_steps: Collection[str]) -> Iterator[str]:
     rows = []
-    for number, part in enumerate(outline.steps, start=1):
+    parts = [part for part in outline.steps if part.step.id() not in idle_steps]
+    for number, part in enumerate(parts, start=1):
         changes = part.step.describe_changes() if part.hosts else "nothing"
         rows.append((f"{number:2}", part.step.name(), describe_hosts(outline, part), changes, _describe_undo(part)))
     heading, *row_lines = screen.table([("", "step", "on", "what changes", "undo"), *rows], "  ")
     previous_phase: Phase | None = None
-    for part, lines in zip(outline.steps, row_lines, strict=True):
+    for part, lines in zip(parts, row_lines, strict=True):
         if part.step.phase is not previous_phase:
             phase = f"  {phase_headings(outline.plan, PHASES)[part.step.phase]}"
             phase_with_barrier = [f"{phase}  {BARRIER}"]

@@ -15,6 +15,7 @@ from runbook.model.finding import Finding
 from runbook.model.ignoring import list_ignored_checks
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
+from runbook.model.repairs import Revert
 from runbook.model.services import API_SERVER
 from runbook.model.step import Action, Command, Effect, Phase, Probe, RunInputs, Scope
 from runbook.model.webhook import EVENTS, Webhook
@@ -141,7 +142,7 @@ def format_title(outline: RunOutline, checked: PreviewChecks | None) -> str:
     if plan.fresh_hosts:
         purpose = "build a control plane from a snapshot and its bundle"
     elif plan.repair:
-        purpose = "repair etcd"
+        purpose = "revert objects" if isinstance(plan.repair[0], Revert) else "repair etcd"
     else:
         purpose = "restore etcd from a snapshot"
     if checked and checked.were_hosts_asked:
@@ -152,7 +153,7 @@ def format_title(outline: RunOutline, checked: PreviewChecks | None) -> str:
 def phase_headings(plan: Plan, usual: Mapping[Phase, str]) -> Mapping[Phase, str]:
     """Return the headings of the phases; ``usual`` are those of an ordinary restore."""
     if plan.repair:
-        return repair.PHASES
+        return repair.describe_phases(plan)
     return fresh_hosts.PHASES if plan.fresh_hosts else usual
 
 

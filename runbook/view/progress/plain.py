@@ -62,7 +62,7 @@ class PlainView:
         self.began = self.time.now()
         self.last_printed_at = self.began
         began = f"{'this command started' if start.earlier_lines else 'started'} {utc(self.began)}"
-        self._say(f"{start.run}: {len(start.procedure.steps)} steps, hosts {', '.join(self.tracker.hosts)}; {began}")
+        self._say(f"{start.run}: {len(self.tracker.rows)} steps, hosts {', '.join(self.tracker.hosts)}; {began}")
         VIEW_PAUSERS.append(self._paused)
         if self.patience:
             threading.Thread(target=self._watch, name="progress", daemon=True).start()

@@ -16,10 +16,11 @@ from runbook.model.events import Event
 from runbook.model.finding import Finding
 from runbook.model.generation import FIRST_GENERATION, Generation
 from runbook.model.plan import Plan
-from runbook.model.procedure import Procedure
+from runbook.model.procedure import IDLE_STEPS, Procedure
 from runbook.model.reason import PREPARING_FAILED
+from runbook.model.repairs import Revert, name_operation
 from runbook.model.run_status import UNDER_WAY, RunStatus
-from runbook.model.states import FINISHED, ProbeVerdict, StepState, judge_answer, parse_journalled_answer
+from runbook.model.states import FINISHED, UNEVENTFUL, ProbeVerdict, StepState, judge_answer, parse_journalled_answer
 from runbook.model.step import Command, Effect, Result, RunInputs, Target
 from runbook.model.workers import MAX_PARALLEL_WORKERS
 from runbook.runs.entries import (
@@ -98,6 +99,8 @@ class Tracker:
         if plan:
             self.hosts += [node.name for node in plan.nodes]
             self.hosts += [worker.name for worker in plan.workers[:MAX_PARALLEL_WORKERS]]
+        self._idle_steps = procedure.list_idle_steps(plan) if plan else []
+        """They have no row. Only the command that begins a run can tell, so the journal's first line has them."""
         self.rows = self._make_rows(FIRST_GENERATION)
         self.lines: list[Line] = []
         self.running_commands: dict[str, HostCommand] = {}
@@ -137,7 +140,8 @@ class Tracker:
         workers = tuple(Target(plan, inputs, worker) for worker in plan.workers[:MAX_PARALLEL_WORKERS]) if plan else ()
         nodes = tuple(target for target in nodes if not (target.plan.repair and target.name in inputs.absent))
         rows = {}
-        for number, step in enumerate(self.procedure.steps_of(generation), start=1):
+        steps = (step for step in self.procedure.steps_of(generation) if step.id() not in self._idle_steps)
+        for number, step in enumerate(steps, start=1):
             targets = step.select_targets(nodes, workers)
             rows[step.id()] = StepRow(number, step, targets, marks={target.name: Mark.WAITING for target in targets})
         return rows
@@ -161,6 +165,9 @@ class Tracker:
         was_down = self.history.in_outage
         were_controllers_stopped = self.history.are_controllers_stopped
         apply_line(self.history, line)
+        if len(self.lines) == 1 and line.get(IDLE_STEPS):
+            self._idle_steps = line[IDLE_STEPS]
+            self.rows = self._make_rows(FIRST_GENERATION)
         entry = entry_of(line)
         self.has_moved |= isinstance(entry, StateChange | StepChange)
         findings = [] if isinstance(entry, CheckResult) else self._flush_findings()
@@ -299,7 +306,9 @@ class Tracker:
         why = entry.why
         if entry.reason:  # a step's own message was printed before
             why = "undoing the preparation" if entry.reason == PREPARING_FAILED else ""
-        return [f"── {entry.to}: {why} ──" if why else f"── {entry.to} ──"]
+        is_reverting = entry.to == RunStatus.REPAIRING and name_operation(self.history.header) == Revert.noun
+        status = "reverting" if is_reverting else entry.to
+        return [f"── {status}: {why} ──" if why else f"── {status} ──"]
 
     def _begin(self, entry: HostCommand) -> list[str]:
         self.running_commands[entry.host] = entry
@@ -333,6 +342,8 @@ class Tracker:
         record = self.history.own_steps.get(entry.step)
         if record and row is None:  # a generation has no rows for the undos
             return describe_own_step(record, entry, "")
+        if entry.step in self._idle_steps and entry.to in UNEVENTFUL:
+            return []
         if row is None:
             return [f"{self.procedure.name_of_step(entry.step)}: {entry.from_} → {entry.to}"]
         row.state = entry.to

@@ -22,6 +22,7 @@ from runbook.model.kept_files import explain
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
 from runbook.model.reason import PAUSED
+from runbook.model.repairs import name_operation
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, RunInputs, Target
@@ -38,6 +39,7 @@ from runbook.view.report.attempts import Attempt, CommandRecord, read_activity
 from runbook.view.report.confirmed import find_confirmed_summary
 from runbook.view.report.data_loss import find_run_loss, read_lost_objects
 from runbook.view.report.markdown import render_report
+from runbook.view.report.objects import list_objects
 
 PROVEN = (
     "only the planned members, all with the restored cluster ID",
@@ -96,6 +98,8 @@ def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | Non
             "purpose": repairs.describe_purpose(history),
             "notes": explanation.describe_builds(history),
         },
+        "operation": name_operation(history.header),
+        **({"objects": objects} if (objects := list_objects(history)) else {}),
         "began": lines[0]["at"] if lines else "",
         "ended": lines[-1]["at"] if lines else "",
         "outage_seconds": history.outage_seconds(),

@@ -18,6 +18,7 @@ lazy from jinja2 import Environment, FunctionLoader, StrictUndefined
 lazy from markupsafe import Markup
 
 from runbook.base.text import duration, format_timestamp, printable
+from runbook.model.repairs import Revert, name_operation
 from runbook.model.run_status import RunStatus
 from runbook.view.preview.changed_objects import list_namespaces
 from runbook.view.preview.follow_up import describe_task
@@ -46,6 +47,13 @@ REPAIR_TITLES = {
     RunStatus.ROLLED_BACK: "The repair was rolled back",
 }
 """The same, where a repair differs."""
+REVERT_TITLES = {
+    RunStatus.REPAIRING: "In progress: reverting",
+    RunStatus.VERIFYING: "In progress: verifying the revert",
+    RunStatus.COMPLETE: "Reverted and verified",
+    RunStatus.UNVERIFIED: "Reverted, but not verified",
+    RunStatus.ROLLED_BACK: "The revert was rolled back",
+}
 QUOTED = re.compile(r"`([^`]+)`")
 """A command or a name within a sentence."""
 GOOD_STATES = (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
@@ -154,6 +162,8 @@ def title(report: Mapping[str, Any]) -> str:
         return "In progress: the API is back"
     if outcome["state"] == RunStatus.HALTED and report["outages"] and not report["outages"][-1]["to"]:
         return "Halted: the Kubernetes API is down"
+    if name_operation(report["header"]) == Revert.noun:
+        return (TITLES | REVERT_TITLES)[outcome["state"]]
     return (TITLES | REPAIR_TITLES if "repair" in report["header"] else TITLES)[outcome["state"]]
 
 

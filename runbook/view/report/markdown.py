@@ -9,6 +9,9 @@ from typing import Any
 from runbook.base.pasting import Prose
 from runbook.base.text import duration, printable
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
+from runbook.model.procedure import IDLE_STEPS
+from runbook.model.repairs import name_operation
+from runbook.model.states import UNEVENTFUL
 from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD
 from runbook.view.preview.changed_objects import list_namespaces
 from runbook.view.preview.follow_up import describe_task
@@ -46,7 +49,7 @@ def table(heading: Sequence[str], rows: Iterable[Sequence[object]]) -> list[str]
 def render_report(report: Mapping[str, Any], *, with_record: bool = True) -> str:
     """Return the report. The record is its long end: checksums, processes, and every message."""
     lines = [
-        f"# {'Repair' if 'repair' in report['header'] else 'Restore'} {escape(report['run'])}",
+        f"# {name_operation(report['header']).capitalize()} {escape(report['run'])}",
         "",
         *_format_outcome(report),
         *_format_confirmed(report),
@@ -77,6 +80,8 @@ def render_report(report: Mapping[str, Any], *, with_record: bool = True) -> str
         )
         lines += _section("Timeline", table(("time (UTC)", "process", "event"), _timeline_rows(report)))
         lines += _format_lost_objects(report)
+        objects = [(entry["name"], entry["outcome"]) for entry in report.get("objects", ())]
+        lines += _section("Objects", table(("object", "outcome"), objects))
     return "\n".join(lines).rstrip() + "\n"
 
 
@@ -152,6 +157,8 @@ def _engine_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
 def _step_rows(report: Mapping[str, Any]) -> list[Sequence[object]]:
     rows: list[Sequence[object]] = []
     for step in report["steps"]:
+        if step["id"] in report["header"].get(IDLE_STEPS, ()) and step["result"] in UNEVENTFUL:
+            continue
         took = (
             (duration(step["seconds"]), duration(step["waited"]))
             if step["ended"] and step["what"] != "look"

@@ -39,7 +39,7 @@ def revert_image(world, kind, status, **spec):
     before = mark_revision(world)
     world.put(with_image(workload, "bad", **HEALTHY | {"readyReplicas": 0, "availableReplicas": 0}))
     plan = build_plan("namespace/shop", f"member://freshest?until={before}")
-    world.plan = deleted_objects.capture_deleted_objects(plan, "", None, save_copies=False)
+    world.plan = deleted_objects.capture_deleted_objects(plan, None, save_copies=False)
     world.packed = world.plan.deleted_objects
     world.created = {}
     world.put(with_image(workload, "good", **status))

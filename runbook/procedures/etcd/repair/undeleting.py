@@ -11,6 +11,7 @@ from typing import ClassVar
 
 from runbook.base.untrusted import ParseError
 from runbook.cluster.commands import path_in_run_dir, script
+from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.repairs import Revert
 from runbook.model.step import Action, Command, Effect, Phase, Probe, Result, Step, Target, Upload, probe
@@ -118,8 +119,16 @@ def _probe_parcel(target: Target) -> Probe:
     return probe("the host has the objects", query, lambda answer: "" if answer.ok else "they are missing")
 
 
-class _PatchStep(RepairStep, base=True):
+class _ObjectStep(RepairStep, base=True):
+    """A step that works on the objects which the looks for its ``purpose`` concern."""
+
     purpose: ClassVar[Purpose]
+
+    def has_work(self, plan: Plan) -> bool:
+        return not plan.deleted_objects or self.purpose in parcel.read_purposes(plan.deleted_objects)
+
+
+class _PatchStep(_ObjectStep, base=True):
     patches: ClassVar[ChangeFinder]
 
     def do(self, target: Target) -> Sequence[Action]:
@@ -143,12 +152,13 @@ class RetainVolumes(_PatchStep, id="RetainVolumes"):
     patches = work.retain_changes
 
 
-class AwaitDeletion(RepairStep, id="AwaitDeletion"):
+class AwaitDeletion(_ObjectStep, id="AwaitDeletion"):
     """Wait until the old objects are gone. A deletion cannot be cancelled, and runbook removes no finalizer."""
 
     label = "Wait for the end of the deletion"
     changes_short = "nothing"
     state_when_done = "the deletion is over; no object was created"
+    purpose = Purpose.DELETION
 
     def do(self, target: Target) -> Sequence[Action]:
         return []
@@ -180,7 +190,7 @@ class FreeVolumes(_PatchStep, id="FreeVolumes"):
     patches = work.free_changes
 
 
-class CreateBase(RepairStep, id="CreateBase"):
+class CreateBase(_ObjectStep, id="CreateBase"):
     """Create what workloads need: namespaces, definitions, policies, Secrets, claims and Services."""
 
     label = "Create what the workloads need"
@@ -190,7 +200,7 @@ class CreateBase(RepairStep, id="CreateBase"):
     state_when_undone = "the objects that this run has created were deleted"
     doing_text = "runbook was creating objects"
     undoing_text = "runbook was deleting the objects that it has created"
-    purpose: ClassVar[Purpose] = Purpose.BASE
+    purpose = Purpose.BASE
 
     def do(self, target: Target) -> Sequence[Action]:
         work_list = _upload_work_list(
@@ -245,7 +255,7 @@ class CompleteAccounts(_PatchStep, id="CompleteAccounts"):
     patches = work.service_account_changes
 
 
-class UpdateObjects(RepairStep, id="UpdateObjects"):
+class UpdateObjects(_ObjectStep, id="UpdateObjects"):
     """Give the changed objects their earlier content, unless somebody has changed one since the question.
 
     Any write makes a request stale, also one to the status. So what is left is read again, and gets a new request.
@@ -258,6 +268,7 @@ class UpdateObjects(RepairStep, id="UpdateObjects"):
     state_when_undone = "the replaced versions were put back, except where an object has changed since"
     doing_text = "runbook was updating objects"
     undoing_text = "runbook was putting the replaced versions back"
+    purpose = Purpose.UPDATED
 
     def do(self, target: Target) -> Sequence[Action]:
         retry = _update_again(target, parcel.REVERT, updates.format_work)
@@ -352,12 +363,13 @@ class RemindControllers(_PatchStep, id="RemindControllers"):
     patches = work.status_changes
 
 
-class RestoreManagers(RepairStep, id="RestoreManagers"):
+class RestoreManagers(_ObjectStep, id="RestoreManagers"):
     """Give the new objects their old field managers. A refusal stops nothing, and the verification names it."""
 
     label = "Restore the field managers"
     changes_short = "the new objects"
     state_when_done = "the old field managers were sent to the API server"
+    purpose = Purpose.MANAGERS
 
     def do(self, target: Target) -> Sequence[Action]:
         return [
@@ -385,7 +397,7 @@ class CreateLimits(CreateBase, id="CreateLimits"):
         ]
 
 
-class DeleteStuckPods(RepairStep, id="DeleteStuckPods"):
+class DeleteStuckPods(_ObjectStep, id="DeleteStuckPods"):
     """Delete each unready pod that has the mistake's template, and that its StatefulSet would wait for forever."""
 
     label = "Delete the stuck pods of StatefulSets"
