@@ -19,6 +19,7 @@ from runbook.hosts.traffic import (
     worker_batch_progress,
 )
 from runbook.model.events import Event
+from runbook.model.repairs import Revert, name_operation
 from runbook.model.run_status import UNDER_WAY, RunStatus
 from runbook.runs.replay import replay_with_effects
 from runbook.stores.copying import progress
@@ -61,6 +62,8 @@ def describe_phase(tracker: Tracker) -> str:
         return PHASES[RunStatus.PLANNED]
     if tracker.command == "rollback" and not is_over:
         return PHASES[RunStatus.ROLLING_BACK]
+    if history.status == RunStatus.REPAIRING and name_operation(history.header) == Revert.noun:
+        return "reverting"
     return PHASES.get(history.status, history.status)
 
 
