@@ -3,7 +3,7 @@
 import pytest
 
 from runbook.base.errors import Refused
-from tests.support.deleted_shop import SHOP
+from tests.support.deleted_shop import SHOP, key
 from tests.unit.undelete.test_revert import make_config, mark_revision, select
 
 PRICES = make_config("prices")
@@ -14,6 +14,7 @@ def test_a_revert_names_the_key(world):
     world.put(SHOP, PRICES)
     before = mark_revision(world)
     world.put(DAMAGED)
+    del world.live[key(DAMAGED)]  # the API server cannot show it
     with pytest.raises(Refused, match="/registry/configmaps/shop/prices") as refusal:
         select(world, before)
     assert refusal.value.reference == "undelete-undecodable"
