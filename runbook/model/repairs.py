@@ -335,7 +335,7 @@ class Revert(Undelete):
         return self.target == ALL_OBJECTS
 
     def describe_impact(self, plan: EnclosingPlan) -> Iterator[str]:
-        yield "the API stays up; a workload whose template is reverted rolls its pods out again"
+        yield "the API stays up"
 
     def with_local_files(self, change: Callable[[str], str]) -> Repair:
         return replace(

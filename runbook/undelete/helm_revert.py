@@ -36,6 +36,8 @@ class HelmWork:
     """The records that the run creates, and what the responder must know."""
 
     records: list[Record] = field(default_factory=list)
+    object_keys: set[bytes] = field(default_factory=set)
+    """The selected objects of the releases that get such a record."""
     notes: list[ParcelNote] = field(default_factory=list)
 
 
@@ -197,6 +199,7 @@ class _ReleaseReverter:
         hooks = earlier.list_rollback_hooks()
 
         self._work.records.append(record)
+        self._work.object_keys.update(self._objects_by_release.get(release, ()))
         for old, wanted in superseded:
             reverted = content.revert_fields(wanted, old.body, old.body, content.Circumstances())
             self._reversal.updates[old.key] = Versions(wanted, old.body, reverted.request, reverted.changed)

@@ -109,8 +109,11 @@ class ParcelItem:
     current_revision: str = ""
     """For a StatefulSet in a rollout: the revision of the pods below its partition."""
     replaces_pods: bool = False
+    """For a workload: a revert changes its template."""
     earlier_revisions: list[str] = field(default_factory=list)
-    """For a StatefulSet whose template a revert changes: the revisions that its pods had before the mistake."""
+    """For such a StatefulSet: the revisions that its pods had before the mistake."""
+    is_in_reverted_release: bool = False
+    """It belongs to a Helm release to which the run adds a revision."""
     over_limit: bool = False
     """For a claim: it must be bound before a LimitRange comes back."""
     ready_for: int = 0
@@ -126,6 +129,11 @@ class ParcelItem:
     """For a conflict: the fields that have a third value."""
     replaced_managers: str = ""
     """The name of the field managers that a rollback gives back to it."""
+
+    @property
+    def may_have_stuck_pods(self) -> bool:
+        """True for a StatefulSet whose template a revert changes."""
+        return self.replaces_pods and self.id.kind == STATEFUL_SET
 
     @property
     def script_name(self) -> str:

@@ -49,7 +49,8 @@ def build_parcel(
     for reason, left_out in reversal.left_out.items():
         builder.note_left_out(reason, left_out)
     for key in sorted(reversal.updates, key=lambda key: wave_of(kind_of(key)).place):
-        _pack_update(builder.packer, key, reversal.updates[key])
+        item = _pack_update(builder.packer, key, reversal.updates[key])
+        item.is_in_reverted_release = key in helm_work.object_keys
     for key, conflict in reversal.conflicts.items():
         _pack_conflict(builder.packer, key, conflict)
     builder.packer.add_summary(_summarize(list(reversal.updates), created))
@@ -75,7 +76,7 @@ def _pack_deleted(
     return [key for key in builder.list_created_keys() if key in reversal.deleted or key not in states.now.live]
 
 
-def _pack_update(packer: Packer, key: bytes, versions: Versions) -> None:
+def _pack_update(packer: Packer, key: bytes, versions: Versions) -> ParcelItem:
     wanted = versions.wanted
     now = versions.now
     request = versions.request
@@ -91,6 +92,7 @@ def _pack_update(packer: Packer, key: bytes, versions: Versions) -> None:
         item.managers = packer.add_managers(managers.managers_of(wanted))
         item.replaced_managers = packer.add_managers(managers.managers_of(now))
     packer.add_update(item, (request, _path_of(key, request)), (now, _path_of(key, now)))
+    return item
 
 
 def _pack_conflict(packer: Packer, key: bytes, conflict: Conflict) -> None:

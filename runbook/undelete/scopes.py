@@ -146,7 +146,7 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
 def _scopes_for_update(purpose: Purpose, item: ParcelItem) -> list[Scope]:
     """Return the same for an object that a revert does not create. No step that creates or deletes may see it."""
     workload = Scope(item.id.kind, item.id.namespace, in_full=True)
-    if purpose in (Purpose.STUCK_PODS, Purpose.WORK) and item.replaces_pods:
+    if purpose in (Purpose.STUCK_PODS, Purpose.WORK) and item.may_have_stuck_pods:
         return [workload, Scope(POD, item.id.namespace, readiness=True)]
     if purpose is Purpose.WORK and item.change == UPDATE and (item.available or item.id.kind in ROLLING_KINDS):
         return [workload]

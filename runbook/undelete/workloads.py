@@ -18,7 +18,6 @@ from runbook.undelete.item import (
     JOB,
     POD,
     ROLLING_KINDS,
-    STATEFUL_SET,
     UPDATE,
     ParcelItem,
     controller_of,
@@ -48,7 +47,7 @@ class StuckPod(NamedTuple):
 def note_update(item: ParcelItem, *, before: Json, request: Json, now: Json) -> None:
     """Note what the verification needs to know of an updated object. ``before`` is from before the mistake."""
     item.available = count_available(item.id.kind, before)
-    if item.id.kind == STATEFUL_SET and field_at(request, _TEMPLATE) != field_at(now, _TEMPLATE):
+    if item.id.kind in ROLLING_KINDS and field_at(request, _TEMPLATE) != field_at(now, _TEMPLATE):
         item.replaces_pods = True
         revisions = (field_at(before, ("status", name)) for name in ("currentRevision", "updateRevision"))
         item.earlier_revisions = sorted(set(filter(None, revisions)))
@@ -109,7 +108,7 @@ def find_stuck_pods(view: ClusterObjects) -> Iterator[StuckPod]:
     for pod in view.of_kind(POD):
         pods_by_owner[controller_of(pod.owners).get("uid")].append(pod)
     for item, stateful_set in find_updated(view):
-        if not (item.replaces_pods and is_observed(stateful_set)):
+        if not (item.may_have_stuck_pods and is_observed(stateful_set)):
             continue
         good_revisions = {None, stateful_set.get("status.updateRevision"), *item.earlier_revisions}
         for pod in pods_by_owner[stateful_set.uid]:
@@ -123,7 +122,7 @@ def find_stuck_pods(view: ClusterObjects) -> Iterator[StuckPod]:
 
 def observation_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:
     """Yield the waits for the controller to observe the updated StatefulSets."""
-    unobserved = [live for item, live in find_updated(view) if item.replaces_pods and not is_observed(live)]
+    unobserved = [live for item, live in find_updated(view) if item.may_have_stuck_pods and not is_observed(live)]
     for live in unobserved[-_MAX_AWAITED:]:
         yield work.change("observe", str(live.get("metadata.generation")), [live])
 

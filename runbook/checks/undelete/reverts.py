@@ -15,7 +15,7 @@ from runbook.checks.undelete.beforehand import LIVE_OBJECTS, MAX_JOURNALLED_NAME
 from runbook.etcd_files.objects.decoding import Json
 from runbook.model import check_ids
 from runbook.model.check import UNVERIFIED_RESULT, Answers
-from runbook.model.finding import PARTIAL_PASSES, Finding, Rank
+from runbook.model.finding import PARTIAL_PASSES, TASK, Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
@@ -100,7 +100,9 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
         yield self.ok("", f"{plural(result.update_count, 'object')} to update", {"about": note_ids.CHANGES, **summary})
         changed = parcel.read_changed_items(plan.deleted_objects)
         if rolling := list_briefly(item.id for item in changed if item.replaces_pods):
-            yield self.ok("", f"the run deletes the unready pods of {rolling} that have the mistake's template")
+            yield self.ok("", f"these workloads roll their pods out again: {rolling}")
+        if stateful := list_briefly(item.id for item in changed if item.may_have_stuck_pods):
+            yield self.ok("", f"the run deletes the unready pods of {stateful} that have the mistake's template")
         if conflicts:
             listing = list_briefly([*map(_describe_conflict, selected), *result.conflicts])
             saw = f"these conflicts are left alone, because they have changed again: {listing}"
@@ -143,7 +145,7 @@ class _Outcome(Enum):
     DIFFERS = auto()
 
 
-_Outcomes = Mapping[_Outcome, Sequence[ObjectId]]
+_Outcomes = Mapping[_Outcome, Sequence[ParcelItem]]
 
 
 class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
@@ -181,11 +183,11 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
             for _, path in source_comparison.find_lists(cluster, cluster.items):
                 for body in cluster_objects.list_objects(cluster_objects.asker_for(hosts, target), target, path):
                     if item := unseen.pop(id_of(body), None):
-                        outcomes[_find_outcome(item, body, is_written=item.id not in unwritten)].append(item.id)
+                        outcomes[_find_outcome(item, body, is_written=item.id not in unwritten)].append(item)
         except ParseError as error:
             return error
         for item in unseen.values():
-            outcomes[_find_outcome(item, {}, is_written=item.id not in unwritten)].append(item.id)
+            outcomes[_find_outcome(item, {}, is_written=item.id not in unwritten)].append(item)
         return outcomes
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -195,7 +197,7 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
             yield self.blocks("", f"cannot list the objects: {outcomes}", CHECK_AND_RESUME)
             return
         reverted = [*outcomes.get(_Outcome.REVERTED, ()), *outcomes.get(_Outcome.UNMANAGED, ())]
-        data = {"reverted": len(reverted), "names": [str(name) for name in reverted[:MAX_JOURNALLED_NAMES]]}
+        data = {"reverted": len(reverted), "names": [str(item.id) for item in reverted[:MAX_JOURNALLED_NAMES]]}
         yield self.ok("", f"this run has reverted {plural(len(reverted), 'object')}", data)
         reports = {
             _Outcome.CONFLICT: (
@@ -206,7 +208,7 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
             _Outcome.REFUSED: (
                 self.warns if cluster_objects.is_partial(plan) else self.blocks,
                 "the API server has refused the earlier version of these objects",
-                advise_on_refused(outcomes.get(_Outcome.REFUSED, ())),
+                advise_on_refused(item.id for item in outcomes.get(_Outcome.REFUSED, ())),
             ),
             _Outcome.REPEATED: (
                 self.blocks,
@@ -225,8 +227,13 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
             ),
         }
         for outcome, (report, saw, do) in reports.items():
-            if names := outcomes.get(outcome):
+            if names := [item.id for item in outcomes.get(outcome, ())]:
                 yield with_names(report("", f"{saw}: {list_briefly(names)}", do), names)
+        left_alone = [*outcomes.get(_Outcome.CONFLICT, ()), *outcomes.get(_Outcome.REFUSED, ())]
+        if of_releases := list_briefly(item.id for item in left_alone if item.is_in_reverted_release):
+            saw = f"Helm has the earlier values again, but these objects of its release do not: {of_releases}"
+            do = "the next `helm upgrade` tries to change them, so give it values that fit these objects"
+            yield self.warns("", saw, do, {TASK: [f"{saw}; {do}", ""]})
 
 
 def _find_outcome(item: ParcelItem, live: Json, *, is_written: bool) -> _Outcome:

@@ -155,3 +155,9 @@ def test_the_rollback_hooks_are_named(world):
     before, through = upgrade(world, hooks=[HOOK, {**HOOK, "name": "migrate", "events": ["pre-upgrade"]}])
     (task,) = list_tasks(select(world, before, through=through))
     assert task.saw.endswith(": job/migrate-back")
+
+
+def test_the_verification_can_tell_which_objects_the_new_revision_covers(world):
+    before, through = upgrade(world)
+    items = parcel.read_changed_items(select(world, before, through=through))
+    assert {item.id.name for item in items if item.is_in_reverted_release} == {"prices", "texts"}
