@@ -127,7 +127,8 @@ class Record:
 def build_rollback(earlier: Record, newest: Record, now: datetime) -> Record:
     """Return the record that `helm rollback` to the earlier revision would add. Raises RecordError."""
     revision = newest.revision + 1
-    content = earlier.decode() | {"version": revision}
+    content = earlier.decode()
+    content["version"] = revision
     content["info"] = {
         "first_deployed": newest.decode()["info"].get("first_deployed", ""),
         "last_deployed": now.isoformat(),

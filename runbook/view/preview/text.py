@@ -30,6 +30,10 @@ class PreviewChecks(Protocol):
     """The result of the checks on the hosts, implemented in :mod:`runbook.operate.planning.preflight`."""
 
     @property
+    def plan(self) -> Plan:
+        """The plan as it was checked, with its snapshot or its objects."""
+
+    @property
     def snapshot_sha256(self) -> str:
         """The snapshot's SHA-256, as just computed; "" if unknown."""
 
