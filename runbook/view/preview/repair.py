@@ -30,7 +30,7 @@ PHASES = {
 
 def describe_phases(plan: Plan) -> dict[Phase, str]:
     """Return the heading of each phase."""
-    if not cluster_objects.revert_entries(plan):
+    if not isinstance(plan.repair[0], Revert):
         return PHASES
     return PHASES | {
         Phase.PREPARE: "PREPARE: no object is changed yet",

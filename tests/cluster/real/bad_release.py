@@ -87,10 +87,7 @@ class Team:
     def revert(self, before: str, through: str) -> list[Json]:
         """Revert, close the run, and return its tasks."""
         responder = self.responder
-        done = responder.runbook(
-            "revert", "-n", self.name, "--to", before, "--through", through, *responder.hosts(), "--yes"
-        )
-        print(done.stderr, done.stdout)
+        responder.runbook("revert", "-n", self.name, "--to", before, "--through", through, *responder.hosts(), "--yes")
         tasks = json.loads(responder.runbook("report", "--output=json").stdout)["follow_up"]
         responder.runbook("finish", "--yes")
         return list(tasks)
