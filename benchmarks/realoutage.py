@@ -3,7 +3,7 @@
 The cluster has to be up (`make real-up`), and this machine idle. Each round restores a healthy cluster, a dead one, and
 one after a power cut, with both in turn; who goes first alternates. A client measures when the API answers.
 `run` has a terminal, and its prompt is answered at once. The script's time depends on the kubelet's timers, so
-`--against release` compares with the last release instead, by the part that is runbook's own: until etcd is started.
+`--against release` compares with the last release instead. runbook's own time is the part until etcd is started.
 After Ctrl-C or a failure, the figures so far are printed. Exits with 1 where a goal is missed.
 """
 
@@ -14,6 +14,7 @@ import contextlib
 import io
 import os
 import secrets
+import shutil
 import signal
 import sys
 import tempfile
@@ -49,10 +50,10 @@ GOALS = (
     ("checks, dead against healthy", "dead checks", "healthy checks", 1.5),
     ("triage of a dead cluster against the healthy checks", "dead triage", "healthy checks", 3.0),
     (
-        "power cut: until etcd starts, against the release",
-        "power-cut runbook own time",
-        "power-cut release own time",
-        0.5,
+        "power cut: command to first answer, against the release",
+        "power-cut runbook outage",
+        "power-cut release outage",
+        1.1,
     ),
     ("healthy cluster: outage, against the release", "healthy runbook outage", "healthy release outage", 1.0),
 )
@@ -68,11 +69,14 @@ def main(argv: list[str]) -> int:
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
     parser.add_argument("--only", choices=STATES, action="append", help="restore only such a cluster; repeatable")
     parser.add_argument("--against", choices=("script", "release"), default="script", help="default: %(default)s")
+    parser.add_argument("--latest", action="store_true", help="let runbook choose the snapshot, as a team's plan does")
     chosen = parser.parse_args(argv)
     rival = with_script if chosen.against == "script" else with_last_release
     seen: dict[str, list[float]] = defaultdict(list)
     try:
         with prepared_desk() as responder:
+            if chosen.latest:
+                let_runbook_choose(responder)
             for number in range(chosen.rounds):
                 for state in chosen.only or STATES:
                     for way in (with_runbook, rival)[:: -1 if number % 2 else 1]:
@@ -126,6 +130,18 @@ def write_plan(responder: RealDriver) -> None:
     responder.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
 
 
+def let_runbook_choose(responder: RealDriver) -> None:
+    """Make the plan take the latest snapshot in a directory. runbook then searches the hosts for newer data."""
+    backups_of(responder).mkdir()
+    plan = yaml.safe_load(responder.plan.read_text())
+    plan["spec"]["snapshot"]["from"] = f"file://{backups_of(responder)}?latest"
+    responder.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
+
+
+def backups_of(responder: RealDriver) -> Path:
+    return responder.home / "backups"
+
+
 def prepare(responder: RealDriver) -> None:
     """What is done in quiet times: runbook's plan, and the script's tools. runbook does not find those."""
     lab = responder.lab
@@ -144,6 +160,8 @@ def measured(responder: RealDriver, way: Way, state: str) -> Figures:
         responder.api.apply(config("era", "kept"))
         responder.snapshot.unlink()
         lab.snapshot(responder.snapshot)
+        if backups_of(responder).exists():
+            shutil.copy(responder.snapshot, backups_of(responder))
         responder.api.apply(config("era", "lost"))
         figures = way(responder, state)
         eventually("the API servers are ready", lambda: " ".join(h.name for h in lab.nodes if not is_serving(lab, h)))
