@@ -209,7 +209,7 @@ class Life:
 
     def replace_data(self, words, title):
         code, events = self.you.type(*words)
-        self.story.append(title if code == 0 else f"{title} ({code})")
+        self.story.append(title if code == 0 else f"{title} ({name_refusal(events)})")
         if code == 0:
             self.ledger.excuse(list_shown_loss(events), Fate.LISTED)
             self.ledger.note_served(hosts.list_served(self.you, self.present))
@@ -249,6 +249,11 @@ def list_shown_loss(events):
     """Return the objects that a command has named before it began to stop anything."""
     before_the_outage = takewhile(lambda event: not str(event.get("step")).startswith("Stop"), events)
     return set(hosts.NAME.findall(json.dumps(list(before_the_outage))))
+
+
+def name_refusal(events):
+    checks = {event["check"] for event in events if event.get("severity") == "blocks"}
+    return ", ".join(sorted(checks)) or events[-1].get("reference")
 
 
 def describe_ending(events):
