@@ -39,7 +39,7 @@ from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL_FILE
 from tests.support import adoption
 from tests.support.adoption import HOSTS, RUN, YAML, AdoptionScene, DirectoryHosts, journal_up_to
-from tests.support.driver.in_process import invoke
+from tests.support.driver.in_process import invoke, pretend_typed
 from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
@@ -72,10 +72,12 @@ def head(raw: bytes, lines: int) -> bytes:
 
 
 def choose(copies: Mapping[str, HostCopy | str], run: str) -> journal_choice.JournalChoice:
+    pretend_typed("adopt")
     return journal_choice.choose_journal(copies, run)
 
 
 def run_of(seen: Mapping[str, KnownRuns | HostFailure], run: str = "", *words: str) -> str:
+    pretend_typed("adopt", *(f"--host={word}" for word in words), *([f"--run={run}"] if run else []))
     return adopt.select_run(seen, AdoptRequest(words, run_id=run))
 
 
@@ -247,12 +249,12 @@ def test_a_host_that_answers_and_lets_nobody_in_is_not_called_silent() -> None:
     hop = Hop(address, Settings("10.0.1.10", {}, frozenset(), Path("/")))
     with raises_golden(Halted) as caught:
         run_of({"m1": host_keys.describe_rejected_key(hop, "ssh-ed25519", b"x")}, RUN, "root@10.0.1.10")
-    again = "runbook adopt --host root@10.0.1.10"
+    again = f"runbook adopt --host=root@10.0.1.10 --run={RUN}"
     assert [command.partition("   # ")[0] for command in caught.value.next] == [
         "ssh-keyscan -p 22 10.0.1.10 | ssh-keygen -lf -",
         "ssh-keyscan -p 22 10.0.1.10 >> /k",
-        f"{again} --known-hosts-file FILE --run {RUN}",
-        f"{again} --run {RUN}",
+        f"{again} --known-hosts-file FILE",
+        again,
     ]
     assert "ssh-keyscan" not in caught.value.message
     refused = HostFailure("login as root refused with the agent's keys", HostFailureCause.LOGIN_REFUSED)
@@ -398,6 +400,7 @@ def test_where_no_host_took_the_epoch_nothing_is_claimed(place: AdoptionScene) -
     a = place.begin()
     place.engine(a, "a1")
     adopt_result = place.adopt("m1")
+    pretend_typed("adopt", "--host", "ops@10.0.1.10:2222")
     with pytest.raises(Halted, match=f"{RUN}.*m1: no space; m2: no answer") as caught:
         takeover.require_any_host_informed(
             replace(adopt_result, informed_hosts=(), uninformed_reasons={"m1": "no space", "m2": "no answer"})

@@ -390,7 +390,7 @@ def refused(responder: FakeDriver, *told: str) -> TypedCommand:
         assert words in typed.stderr
     error = typed.stderr[typed.stderr.index("Error: ") :].partition("Type next:")[0].replace(PUBLIC, "<KEY>")
     golden(re.sub(r"[\d,.]+ [KMG]iB", "<SIZE>", error))
-    assert typed.next[-1].partition("   # ")[0] == f"runbook run {responder.quoted}"
+    assert typed.next[-1].partition("   # ")[0] == f"runbook run {responder.quoted} --yes"
     assert not all_runs()
     assert left(responder) == []
     assert OWN not in typed.stderr
