@@ -88,6 +88,7 @@ ignore all checks at once. If a check is always wrong about your cluster, list i
   with exit code 2.
 - Some checks make predictions and also act as a guard. If you ignore such a check, only its predictions are ignored.
 - If all findings that block a run can be ignored, the error message prints the command with `--ignore-check` for you.
+  That command keeps your other options, except `--yes` and `--approve`.
 - You can ignore a check that has crashed, unless it is a guard. You can never ignore a host that does not answer, or
   the test with which a step confirms that it has worked.
 - You cannot ignore the final checks after a restore. They block nothing, because all steps have run by then. If one of

@@ -260,7 +260,7 @@ def test_a_host_that_answers_and_lets_nobody_in_is_not_called_silent() -> None:
     refused = HostFailure("login as root refused with the agent's keys", HostFailureCause.LOGIN_REFUSED)
     with pytest.raises(Halted) as caught:
         run_of({"m1": refused}, RUN, "root@10.0.1.10")
-    assert caught.value.next[0].startswith(f"{again} --identity-file FILE --run {RUN}   # ")
+    assert caught.value.next[0].startswith(f"{again} --identity-file FILE   # ")
     golden(caught.value.next[-1].note)
 
 
