@@ -19,7 +19,7 @@ from runbook.cluster import cluster_api, tools
 from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.comparison.amount import Counted
 from runbook.comparison.hazards import names_hazard
-from runbook.guidance import explanation, own_steps, stakes
+from runbook.guidance import explanation, outdated_plans, own_steps, stakes
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import ROLLBACK_CHECK_IDS
 from runbook.guidance.only_copies import listing_command
@@ -91,6 +91,7 @@ def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, 
             *_undelete_tasks(history),
             *_left_alone_tasks(history),
             *_cluster_api_tasks(history),
+            *outdated_plans.list_tasks(history, plan),
         ]
     inputs = tools.as_journalled(
         RunInputs(history.run_id, absent=tuple(history.absent), generation=history.generation), history.header
@@ -108,6 +109,7 @@ def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, 
         *_growth_tasks(history),
         *_tasks_from_checks(history),
         *_cluster_api_tasks(history),
+        *outdated_plans.list_tasks(history, plan),
         *edit_tasks.list_optional_tasks(history, api_host),
     ]
 
