@@ -21,13 +21,14 @@ from runbook.base.pasting import format_command
 from runbook.base.redaction.typed import mask_input
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.model.backup_plan import Backup
-from runbook.model.plan import Plan, RestorePlan, StoreLocation
+from runbook.model.plan import Node, Plan, RestorePlan, StoreLocation
 from runbook.model.snapshot_url import store_command
 from runbook.planfile import load as planfile
 from runbook.planfile.locations import check_store_url
 from runbook.planfile.misplaced import refuse_restore_plan
 from runbook.planfile.schema import BACKUP, RESTORE
 from runbook.planfile.sources import route_through_store
+from runbook.sources.signatures import Unsigned
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.registry import open_store
 from runbook.stores.sealing import Locked, Unsealable
@@ -52,6 +53,12 @@ class StoreArgument:
         return plan.name if plan else ""
 
     @property
+    def members(self) -> tuple[Node, ...]:
+        """The plan's members; none without a plan."""
+        plan = self.backup.hosts if self.backup else self.restore
+        return plan.members if plan else ()
+
+    @property
     def needs_bundle(self) -> bool:
         """Whether a restore plan is for new machines."""
         return bool(self.restore and self.restore.fresh_hosts)
@@ -69,6 +76,11 @@ def translate_errors(next_steps: Sequence[str], meaning: str = "the stored snaps
     facts = "no incomplete file is left behind, and no host was changed"
     try:
         yield
+    except Unsigned as error:
+        meaning = "a restore with ?latest is refused until the store has newer signed data; check spec.sign"
+        raise Refused(
+            error.what, reference="snapshot-not-signed", facts=facts, meaning=meaning, next=next_steps
+        ) from error
     except StoreTrouble as error:
         if error.reason == "later-release":
             raise Refused(
@@ -132,11 +144,13 @@ def open_store_argument(argument: str, tell: Tell, endpoint: str = "", region: s
 def open_listed_store(argument: str, tell: Tell, endpoint: str = "", region: str = "") -> StoreArgument:
     """Open a store as :func:`open_store_argument` does, but also accept a restore plan.
 
-    A restore plan stands for the store of its source.
+    A restore plan stands for the store of its source. The store requires the signature that either plan requires.
     """
     path = Path(argument)
     if "://" in argument or os.path.isdir(path) or planfile.read_kind(path, BACKUP, RESTORE) == BACKUP:
-        return open_store_argument(argument, tell, endpoint, region)
+        opened = open_store_argument(argument, tell, endpoint, region)
+        opened.store.signed_by = opened.backup.signed_by if opened.backup else ()
+        return opened
     plan = planfile.load(path)
     planned = (plan.snapshot.base or plan.snapshot).store if isinstance(plan, RestorePlan) else None
     if not (planned and isinstance(plan, RestorePlan)):
@@ -164,6 +178,8 @@ class SnapshotRequest:
     cluster: str = ""
     is_plan: bool = False
     """The argument is a backup plan, which means the latest data of its store."""
+    signed_by: tuple[str, ...] = ()
+    """Then: the keys that the plan trusts."""
 
     def list_command(self) -> str:
         """Return the command that lists the snapshot's store, or the directory of a local file."""
@@ -182,7 +198,9 @@ class SnapshotRequest:
 
     def open_store(self, url: str) -> Store:
         """Open the store at that URL. Raises StoreTrouble."""
-        return open_store(replace(self.location, url=url), self.hosts, self.tell)
+        store = open_store(replace(self.location, url=url), self.hosts, self.tell)
+        store.signed_by += self.signed_by
+        return store
 
 
 def resolve_snapshot_argument(
@@ -211,7 +229,9 @@ def resolve_latest_data(
     backup = load_backup_plan(Path(plan), tell)
     location = replace(backup.store, endpoint=endpoint or backup.store.endpoint, region=region or backup.store.region)
     keys = load_identities(identity_file or choose_identity_file(backup.drill.identity_file if backup.drill else None))
-    return SnapshotRequest(plan, location, backup.hosts, keys, tell, backup.name, is_plan=True)
+    return SnapshotRequest(
+        plan, location, backup.hosts, keys, tell, backup.name, is_plan=True, signed_by=backup.signed_by
+    )
 
 
 def load_identities(file: Path | None) -> list[Any]:

@@ -19,6 +19,7 @@ from runbook.model.fork import Forks
 from runbook.sources.copies.given_up import warn_of_unused_records
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.foreign import names
+from runbook.sources.foreign.belonging import WantedCluster
 from runbook.sources.opening.stored import Backup
 from runbook.sources.selection import judge_by_forks, read_forks, read_past_given_up
 from runbook.stores import catalogue
@@ -60,15 +61,15 @@ def list_store(
     retry = RepeatCommand.unchanged("once the problem is fixed")
     with translate_errors([retry]), store.cached_listing():
         contents = catalogue.read(store, now) if read_all else catalogue.read_overview(store, now)
-        members = argument.restore.members if argument.restore else ()
-        forks = read_forks(store, contents, Forks.for_members(node.peer_urls for node in members))
+        forks = read_forks(store, contents, Forks.for_members(node.peer_urls for node in argument.members))
         contents = read_past_given_up(store, contents, forks, now)
-        files = StoreFiles.from_store(store)
+        files = StoreFiles.from_store(store, WantedCluster(() if argument.needs_bundle else argument.members))
         others = other_backups.summarize(_choose_shown(files))
         own = find_own_window(argument, contents, files, forks, now)
         if max_age:
-            others = other_tools_window.read_newest_files(own, files, others, max_age, now)
-        window = other_tools_window.add_other_tools(own, files, others, now, trusts_names=not max_age)
+            window, others = other_tools_window.add_chosen_file(own, argument, contents, files, forks, others, now)
+        else:
+            window = other_tools_window.add_files_by_name(own, files, others, now)
         drill = find_last_drill(store, _names_in_evidence(argument, contents, window))
         warnings = [*store.missing_disks(), *map(str, warn_of_unused_records(forks))]
     given_up = {

@@ -20,7 +20,7 @@ _AGE = "age_seconds"
 HELP_TEXTS = {
     "last_run_timestamp_seconds": "Time of the last attempt to take a snapshot.",
     "last_run_success": "1 if the last attempt stored and verified a snapshot, and any bundle was complete, else 0.",
-    _SUCCESS: "Time when the newest stored snapshot was taken. A suspect snapshot does not count.",
+    _SUCCESS: "Time when the newest stored snapshot was taken. A suspect or untrusted one does not count.",
     "suspect": "1 if the last stored snapshot is of an empty or foreign cluster, else 0.",
     "members_differ": "1 if the last attempt saw members with different data, and so pruned nothing, else 0.",
     "members_unusable": "Members of the plan that could not have given a current snapshot at the last attempt.",

@@ -24,7 +24,7 @@ from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.encryption_tools import has_encrypted_suffix
 from runbook.etcd_files.format.file_kind import ENCRYPTED
 from runbook.runs.directory import state_dir
-from runbook.sources.copies.copy import SetupEvidence, copy_from_content
+from runbook.sources.copies.copy import CopyState, SetupEvidence, copy_from_content
 from runbook.sources.copies.ranking import EMPTY
 from runbook.sources.copies.reading import BackupLead, ReadBackup, read_backup
 from runbook.sources.foreign import encrypted, names
@@ -67,7 +67,8 @@ class BackupSummary:
         if is_encrypted and encrypted.has_name_and_size_of_snapshot(file.backup.entry):
             return BackupSummary(encrypted=True)
         if not file.opened:
-            return BackupSummary(why=file.copy.unusable)
+            has_failed = file.copy.state is CopyState.UNREAD and not file.unopened
+            return BackupSummary(why=file.copy.unusable, unreadable=has_failed)
         flaw = file.opened.find_obstacle(flaws.Use.TRUST)
         return BackupSummary(why=flaw.saw) if flaw else BackupSummary.from_content(file.opened.content)
 
@@ -98,11 +99,6 @@ def summarize(backups: Sequence[Backup]) -> dict[Backup, BackupSummary | None]:
                 summary = BackupSummary.from_file(file)
         summaries[backup] = summary
     return summaries
-
-
-def read_now(backup: Backup) -> BackupSummary:
-    """Read a file wherever it is, and keep no copy. Raises StoreTrouble and OSError, which say nothing against it."""
-    return BackupSummary.from_file(_read_and_release(backup))
 
 
 def _read_and_release(backup: Backup) -> ReadBackup:

@@ -1,25 +1,34 @@
 """What other tools' files add to the moments that a store can restore.
 
-A plain listing goes by the names of the files that it has not read, and says so. ``--max-age`` takes none on trust.
+A plain listing goes by the names of the files that it has not read, and says so. ``--max-age`` asks the selection
+of a restore, which reads them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 
-from runbook.backup import other_backups
+from runbook.backup.arguments import StoreArgument
 from runbook.backup.other_backups import BackupSummary, date_data
 from runbook.backup.recovery_window import Period, RecoveryWindow
+from runbook.base.errors import Refused
 from runbook.base.text import list_first_few, printable
 from runbook.etcd_files.format.encryption_tools import has_encrypted_suffix
+from runbook.members.followed import restoring
+from runbook.model.fork import Forks
 from runbook.model.snapshot_url import UNREADABLE_SUFFIX
+from runbook.sources.copies.copy import Copy
 from runbook.sources.copies.in_store import StoreFiles
+from runbook.sources.copies.newer_unread import NewerBackupUnread
+from runbook.sources.copies.reading import BackupReader
 from runbook.sources.foreign import encrypted, names
+from runbook.sources.opening import held_copy
 from runbook.sources.opening.stored import Backup
 from runbook.stores.base import StoreEntry, StoreTrouble
-from runbook.stores.catalogue import CLOCK_TOLERANCE
+from runbook.stores.catalogue import CLOCK_TOLERANCE, Catalogue
+from runbook.stores.sealing import Unsealable
 
 Summaries = Mapping[Backup, BackupSummary | None]
 """What is known of each file; None if it was not read."""
@@ -28,58 +37,81 @@ _UNFINISHED_SUFFIXES = (".part", ".partial", ".tmp")
 _MAX_NAMED = 1
 
 
-def read_newest_files(
-    own: RecoveryWindow, files: StoreFiles, known: Summaries, max_age: float, now: datetime
-) -> dict[Backup, BackupSummary | None]:
-    """Read the newest files until one proves to be a snapshot, and return what is known then. Raises StoreTrouble.
+@dataclass(frozen=True)
+class _ObservedFiles(StoreFiles):
+    """A store's files that remember what a selection has read of them, also if the selection fails."""
 
-    If the data in that snapshot is older than ``max_age`` seconds, go on with the files whose dates are recent enough.
-    """
+    readers: list[BackupReader] = field(default_factory=list)
+
+    def read(self, reading: BackupReader, known: Sequence[Copy] = (), withheld: str = "") -> None:
+        self.readers.append(reading)
+        reading.spare_files = 0  # such a file could only show that the data is newer than this answer says
+        super().read(reading, known, withheld)
+
+
+def add_chosen_file(
+    own: RecoveryWindow,
+    argument: StoreArgument,
+    contents: Catalogue,
+    files: StoreFiles,
+    forks: Forks,
+    known: Summaries,
+    now: datetime,
+) -> tuple[RecoveryWindow, dict[Backup, BackupSummary | None]]:
+    """Let a restore's selection read and choose. Return the window, and what is known then. Raises StoreTrouble."""
     summaries = dict(known)
-    if not own.admits_other_tools:
-        return summaries
-    for group in _group_by_preference(own, files, list(known)):
-        proven = _date_usable_files(own, {backup: known[backup] for backup in group if known[backup]}, now)
-        newest_proven = max(proven.values(), default=None)
-        unread = {backup: date_data(backup, None) for backup in group if not known[backup]}
-        for backup, date in sorted(unread.items(), key=lambda item: item[1], reverse=True):
-            if own.period and date <= own.period.end:
-                break
-            if newest_proven and (date <= newest_proven or (now - date).total_seconds() > max_age):
-                break
-            if date > now + CLOCK_TOLERANCE or _is_unfinished(backup.entry):
-                continue
-            summaries[backup] = _read(backup)
-            if date_of_data := _date_usable_files(own, {backup: summaries[backup]}, now).get(backup):
-                newest_proven = max(newest_proven or date_of_data, date_of_data)
-        if newest_proven:
-            break
+    if not files.backups:
+        return own, summaries
+    observed = _ObservedFiles(**vars(files))
+    try:
+        chosen = _choose(argument, contents, observed, forks)
+    except (StoreTrouble, Refused, Unsealable) as error:
+        if isinstance(error, StoreTrouble) and error.is_transient:
+            raise
+        is_unread = isinstance(error, NewerBackupUnread) or isinstance(error.__cause__, OSError)
+        has_own_fault = own.log_fault or (own.obstacle and not own.admits_other_tools)
+        blocked = RecoveryWindow(obstacle=str(error), is_unchecked=is_unread, forks=own.forks)
+        return own if has_own_fault else blocked, summaries | _summarize_and_release(observed)
+    summaries |= _summarize_and_release(observed)
+    dates = _date_usable_files(own, {backup: summary for backup, summary in summaries.items() if summary}, now)
+    end = next((date for backup, date in dates.items() if backup.entry.name == chosen), own.period and own.period.end)
+    dates = {backup: date for backup, date in dates.items() if end and (date < end or backup.entry.name == chosen)}
+    return _name_faulty_files(_extend_window(own, files, summaries, dates) if dates else own, summaries), summaries
+
+
+def _choose(argument: StoreArgument, contents: Catalogue, files: StoreFiles, forks: Forks) -> str:
+    """Return the name of the file that ``?latest`` takes, or of an encrypted one that a person would decrypt for it."""
+    try:
+        bases = restoring.choose_bases(
+            files, contents, argument.cluster, needs_bundle=argument.needs_bundle, known=forks
+        )
+        return next(bases).sidecar.name
+    except NewerBackupUnread as error:
+        if BackupSummary.from_file(error.file).encrypted:
+            return error.file.backup.entry.name
+        raise
+    except OSError as error:
+        raise StoreTrouble(f"cannot read the backups in {files.store.url}: {error}", "") from error
+
+
+def _summarize_and_release(files: _ObservedFiles) -> dict[Backup, BackupSummary | None]:
+    summaries: dict[Backup, BackupSummary | None] = {}
+    for file in (file for reader in files.readers for file in reader.read):
+        if not file.unrelated:
+            summaries[file.backup] = BackupSummary.from_file(file)
+        held_copy.release(file.backup.place)
     return summaries
 
 
-def _read(backup: Backup) -> BackupSummary:
-    try:
-        return other_backups.read_now(backup)
-    except StoreTrouble as error:
-        if error.is_transient:
-            raise
-        return BackupSummary(why=f"it could not be read: {error}", unreadable=True)
-    except OSError as error:
-        return BackupSummary(why=f"it could not be read on this machine: {error}", unreadable=True)
-
-
-def add_other_tools(
-    own: RecoveryWindow, files: StoreFiles, summaries: Summaries, now: datetime, *, trusts_names: bool
-) -> RecoveryWindow:
-    """Return the window with the files that ``?latest`` may take. Unread ones count only with ``trusts_names``."""
+def add_files_by_name(own: RecoveryWindow, files: StoreFiles, summaries: Summaries, now: datetime) -> RecoveryWindow:
+    """Return the window with the files that ``?latest`` may take, whether they were read or not."""
     if not own.admits_other_tools:
         return own
-    counted = {backup: summary for backup, summary in summaries.items() if summary or trusts_names}
     dates: dict[Backup, datetime] = {}
-    for group in _group_by_preference(own, files, list(counted)):
-        dates = dates or _date_usable_files(own, {backup: counted[backup] for backup in group}, now)
+    for group in _group_by_preference(own, files, list(summaries)):
+        dates = dates or _date_usable_files(own, {backup: summaries[backup] for backup in group}, now)
     window = _extend_window(own, files, summaries, dates) if dates else own
-    if not window.period and any(summary is None or summary.unreadable for summary in summaries.values()):
+    if not window.period and None in summaries.values():
         window = replace(window, is_unchecked=True)
     return _name_faulty_files(window, summaries)
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import itertools
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Any
 
 from runbook.backup import log_window
@@ -18,7 +19,7 @@ from runbook.base.text import columns, format_timestamp, plural, rfc3339, size, 
 from runbook.base.waits import WAITS
 from runbook.model.backup_plan import Backup, LogShipping
 from runbook.model.fork import NO_FORKS, Forks
-from runbook.model.retention import DatedSnapshot, RetentionCounts, decide_retention
+from runbook.model.retention import DatedSnapshot, Filters, RetentionCounts, decide_retention
 from runbook.sources.copies.copy import copy_from_sidecar
 from runbook.sources.copies.given_up import withhold_if_given_up
 from runbook.sources.selection import read_forks
@@ -26,7 +27,7 @@ from runbook.stores import catalogue, hold, migrations
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue, CatalogueItem
 from runbook.stores.sealing import HashedStream
-from runbook.stores.sidecar import SUFFIX, Sidecar, base_of, cluster_of
+from runbook.stores.sidecar import SUFFIX, Sidecar, base_of, cluster_of, is_signed
 from runbook.stores.sidecar_cache import SidecarCache
 
 MAX_CLOCK_JUMP = timedelta(days=1)
@@ -115,9 +116,12 @@ class Pruner:
             now = min(now, hosts_time + log_window.MAX_CLOCK_LEAD)
         window = log_window.decide(backup, contents, now, is_clock_confirmed=bool(hosts_time))
         forks = read_forks(self._store, contents, Forks.for_members(node.peer_urls for node in backup.hosts.members))
-        decision = decide(contents, backup.name, backup.keep, now, window.seconds, held, forks)
+        decide_for = partial(
+            decide, contents, backup.name, backup.keep, now, held=held, forks=forks, signed_by=backup.signed_by
+        )
+        decision = decide_for(window.seconds)
         if window.doubt and contents.logs:
-            as_planned = decide(contents, backup.name, backup.keep, now, backup.follow.keep, held, forks)
+            as_planned = decide_for(backup.follow.keep)
             if len(as_planned.segments) > len(decision.segments):
                 return replace(decision, log_warning=f"old shipped logs are not pruned, because {window.doubt}")
         return replace(
@@ -200,11 +204,13 @@ def decide(
     log_keep: float = LogShipping.keep,
     held: str = "",
     forks: Forks = NO_FORKS,
+    signed_by: Sequence[str] = (),
 ) -> PruneDecision:
     """Turn the policy's decision about one cluster into files. Other clusters in the store have their own plans."""
     snapshots = [(item, item.sidecar) for item in contents.items if item.sidecar and item.sidecar.cluster == cluster]
-    dated = [_as_dated_snapshot(item, sidecar, contents, forks) for item, sidecar in snapshots]
-    retention = decide_retention(dated, keep, timedelta(seconds=log_keep), now, held=bool(held))
+    dated = [_as_dated_snapshot(item, sidecar, contents) for item, sidecar in snapshots]
+    filters = _build_filters({item.name: sidecar for item, sidecar in snapshots}, forks, signed_by)
+    retention = decide_retention(dated, keep, timedelta(seconds=log_keep), now, held=bool(held), filters=filters)
     verdicts = [
         RetentionVerdict(replace(sidecar, name=item.name), tuple(retention.keep_reasons[item.name]))
         for item, sidecar in snapshots
@@ -231,7 +237,28 @@ def decide(
     )
 
 
-def _as_dated_snapshot(item: CatalogueItem, sidecar: Sidecar, contents: Catalogue, forks: Forks) -> DatedSnapshot:
+def _build_filters(sidecars: Mapping[str, Sidecar], forks: Forks, signed_by: Sequence[str]) -> Filters:
+    """Return the selection's own tests. Each one counts alone too, because the way out of a refusal lifts only one.
+
+    The selection itself is not asked, because it may block. Without ``signed_by``, a restore plan may still require
+    the signature, so any signature counts.
+    """
+
+    def is_trusted(snapshot: DatedSnapshot) -> bool:
+        sidecar = sidecars[snapshot.name]
+        return is_signed(sidecar, signed_by) if signed_by else bool(sidecar.signature)
+
+    def is_present(snapshot: DatedSnapshot) -> bool:
+        return not withhold_if_given_up(copy_from_sidecar(snapshot.name, sidecars[snapshot.name]), forks).abandoned
+
+    return {
+        "that no restore gave up": is_present,
+        "that the plan trusts": is_trusted,
+        "that the plan would restore": lambda snapshot: is_trusted(snapshot) and is_present(snapshot),
+    }
+
+
+def _as_dated_snapshot(item: CatalogueItem, sidecar: Sidecar, contents: Catalogue) -> DatedSnapshot:
     uid = sidecar.identity.uid if sidecar.identity else ""
     return DatedSnapshot(
         item.name,
@@ -245,7 +272,6 @@ def _as_dated_snapshot(item: CatalogueItem, sidecar: Sidecar, contents: Catalogu
         has_bundle=bool(sidecar.bundle),
         has_complete_bundle=bool(sidecar.bundle and not sidecar.bundle.is_incomplete),
         history=f"{sidecar.cluster_id} {uid}" if sidecar.cluster_id else "",
-        is_given_up=withhold_if_given_up(copy_from_sidecar(item.name, sidecar), forks).abandoned,
     )
 
 

@@ -28,7 +28,7 @@ from runbook.model.plan import StoreLocation
 from runbook.sources.opening.flaws import Use
 from runbook.sources.snapshot_time import find_snapshot_time
 from runbook.stores import catalogue, upload
-from runbook.stores.base import FULL, Store, StoreTrouble
+from runbook.stores.base import FULL, StoreTrouble
 from runbook.stores.sidecar import Sidecar
 
 MAX_LEASE_AGE = 45.0
@@ -105,7 +105,8 @@ def push(
     if backup and (sidecar.suspect or new_cluster or not earlier.contents.suspects(name, sidecar.taken_at)):
         warnings += metrics.record(backup, {"suspect": float(bool(sidecar.suspect))})
     if backup and backup.metrics and _is_newest_good(sidecar, baseline):
-        warnings += metrics.record(backup, _measure_newest(store_argument.store, sidecar, name))
+        latest = restorable.find_restore_point(backup, store_argument.store)
+        warnings += metrics.record(backup, metrics.object_count(sidecar) | {"restorable_timestamp_seconds": latest.at})
     shortfall = (
         earlier.find_shortfall(sidecar)
         or signing.find_shortfall(store_argument.store.url, sidecar)
@@ -132,14 +133,6 @@ def _is_newest_good(sidecar: Sidecar, baseline: Baseline) -> bool:
     if sidecar.suspect:
         return False
     return not baseline.snapshots or sidecar.sort_key > baseline.snapshots[0].sort_key
-
-
-def _measure_newest(store: Store, sidecar: Sidecar, cluster: str) -> dict[str, float]:
-    values = metrics.object_count(sidecar)
-    with contextlib.suppress(StoreTrouble):
-        contents = catalogue.read_newest(store, datetime.now(UTC))
-        values["restorable_timestamp_seconds"] = restorable.find_restore_point(store, contents, cluster).at
-    return values
 
 
 def describe_staleness(content: Content, size_bytes: int, schedule: Schedule, now: float) -> str:

@@ -17,7 +17,7 @@ from runbook.base.text import utc
 from runbook.cluster.identity import SetupStage
 from runbook.members.followed import segment
 from runbook.members.followed.read_back import FEW_SEGMENTS, ReadBack
-from runbook.members.followed.restoring import FIRST_MOMENT_DELAY, BaseSnapshot, require_no_newer_unsigned
+from runbook.members.followed.restoring import FIRST_MOMENT_DELAY, BaseSnapshot
 from runbook.model.fork import Fork, Forks
 from runbook.sources.copies.given_up import GIVEN_UP, AllGivenUp
 from runbook.sources.copies.in_store import StoreFiles
@@ -133,13 +133,11 @@ def find_own_window(
 def _choose_own_data(
     argument: StoreArgument, contents: Catalogue, files: StoreFiles, forks: Forks, now: datetime
 ) -> RecoveryWindow:
-    if not contents.items:
+    if not (contents.items or files.unsigned):
         return RecoveryWindow(obstacle="the store has no snapshot that runbook has saved")
-    store = argument.store
-    read_back = ReadBack(store, FEW_SEGMENTS)
+    read_back = ReadBack(argument.store, argument.store.signed_by, FEW_SEGMENTS)
     try:
-        point = restorable.choose_latest(store, contents, argument.cluster, read_back, forks)
-        require_no_newer_unsigned(point.base, contents, files)
+        point = restorable.choose_latest(files, contents, argument.cluster, read_back, forks)
     except Unsigned as error:
         return RecoveryWindow(obstacle=error.what, unsigned_advice=error.do)
     except AllGivenUp as error:

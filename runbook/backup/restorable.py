@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
-from dataclasses import KW_ONLY, dataclass
+import contextlib
+from dataclasses import KW_ONLY, dataclass, replace
+from datetime import UTC, datetime
 
 from runbook.base.errors import Refused
 from runbook.members.followed import restoring
 from runbook.members.followed.read_back import ReadBack
-from runbook.model.fork import NO_FORKS, Forks
+from runbook.model.backup_plan import Backup
+from runbook.model.fork import Forks
+from runbook.sources.copies.in_store import StoreFiles
+from runbook.stores import catalogue
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue
 from runbook.stores.sealing import Unsealable
@@ -33,23 +38,32 @@ class LatestChoice(RestorePoint):
 
 
 def find_restore_point(
-    store: Store, contents: Catalogue, cluster: str, read_back: ReadBack | None = None
+    backup: Backup, store: Store, contents: Catalogue | None = None, read_back: ReadBack | None = None
 ) -> RestorePoint:
-    """Return how far ``?latest`` reaches for the cluster of a backup plan."""
-    if not contents.newest(cluster):
-        return RestorePoint()
-    try:
-        choice = choose_latest(store, contents, cluster, read_back or ReadBack(store))
-    except StoreTrouble, Refused, Unsealable:
-        return RestorePoint()
-    return RestorePoint(choice.at, choice.revision)
+    """Return how far ``?latest`` reaches with a backup plan's own trust. Raises nothing: a failure is an answer.
+
+    ``contents`` saves reading the store again, unless the plan requires a signature.
+    """
+    with (
+        contextlib.suppress(StoreTrouble, Refused, Unsealable),
+        store.cached_listing(),
+        store.requiring(backup.signed_by),
+    ):
+        if backup.signed_by or not contents:
+            contents = catalogue.read_newest(store, datetime.now(UTC))
+        if contents.newest(backup.name):
+            read_back = read_back or ReadBack(store, backup.signed_by)
+            known = Forks.for_members(node.peer_urls for node in backup.hosts.members)
+            choice = choose_latest(StoreFiles.from_store(store), contents, backup.name, read_back, known)
+            return RestorePoint(choice.at, choice.revision)
+    return RestorePoint()
 
 
 def choose_latest(
-    store: Store, contents: Catalogue, cluster: str, read_back: ReadBack, known: Forks = NO_FORKS
+    files: StoreFiles, contents: Catalogue, cluster: str, read_back: ReadBack, known: Forks
 ) -> LatestChoice:
-    """Choose as a restore does. Raises StoreTrouble, Refused and Unsealable where that would fail."""
-    (base,) = restoring.find_bases(store, cluster, "", listed=contents, known=known)
+    """Ask a restore's selection about runbook's own data. Raises StoreTrouble, Refused and Unsealable as it does."""
+    base = next(restoring.choose_bases(replace(files, backups=()), contents, cluster, known=known))
     if base.segments and (fault := read_back.find_fault(base.sidecar, contents)):
         return LatestChoice(base=base, fault=fault, is_base_damaged=read_back.is_base_damaged(base.sidecar, contents))
     if base.end:

@@ -105,6 +105,7 @@ class _Saving:
         self.pruned: list[str] = []
         self._hosts_time: datetime | None = None
         self._may_prune = True
+        self._signing = Signing.from_plan(backup)
         self._earlier = EarlierSnapshots(Destination.from_plan(backup), catalogue.Catalogue(()))
 
     @cached_property
@@ -119,7 +120,7 @@ class _Saving:
 
     @cached_property
     def read_back(self) -> ReadBack:
-        return ReadBack(self.store)
+        return ReadBack(self.store, self.backup.signed_by)
 
     def run(self) -> Sidecar:
         try:
@@ -128,11 +129,12 @@ class _Saving:
             if error.reason != FULL or not self._make_room():
                 raise
             sidecar, bundle_failure = self._store_snapshot()
-        self.values |= _success_metrics(sidecar, time.monotonic() - self.began)
+        bad_signature = self._signing.find_shortfall(self.store.url, sidecar)
+        self.values |= _success_metrics(sidecar, time.monotonic() - self.began, is_trusted=not bad_signature)
         shortfall = (
             self._earlier.find_shortfall(sidecar)
             or _find_shortfall(self.backup, sidecar, bundle_failure)
-            or Signing.from_plan(self.backup).find_shortfall(self.store.url, sidecar)
+            or bad_signature
             or Destination.from_plan(self.backup).find_shortfall(sidecar)
             or _find_exposure(self.backup, sidecar)
         )
@@ -145,13 +147,13 @@ class _Saving:
     def _store_snapshot(self) -> tuple[Sidecar, str]:
         """Return the sidecar, and why the bundle has failed. The store is tried before any host does work."""
         uploads = read_uploads(self.backup.hosts)
-        self._earlier = EarlierSnapshots.read(Destination.from_plan(self.backup), self.pruner.read_catalogue)
-        contents = self._earlier.contents
-        if self._earlier.trouble:
-            self._may_prune = False
-            stored = restorable.RestorePoint()
-        else:
-            stored = self._measure_restore_point(contents)
+        with self.store.cached_listing():
+            self._earlier = EarlierSnapshots.read(Destination.from_plan(self.backup), self.pruner.read_catalogue)
+            contents = self._earlier.contents
+            if self._earlier.trouble:
+                self._may_prune = False
+            else:
+                self._measure_restore_point(contents)
         try:
             self.store.require_writable()
         except StoreTrouble as error:
@@ -165,7 +167,7 @@ class _Saving:
         damaged: list[DamagedSnapshot] = []
         for member in (chosen, *chosen.spares):
             if not member.is_current:
-                _require_new_data(self.backup, member, contents, stored.revision)
+                _require_new_data(self.backup, self.store, member, contents)
             _announce(self.backup, member, uploads, self.tell)
             try:
                 sidecar, warnings, bundle_failure = _capture_and_store(
@@ -188,10 +190,9 @@ class _Saving:
             self._release_if_agreed(chosen)
         return sidecar, bundle_failure
 
-    def _measure_restore_point(self, contents: catalogue.Catalogue) -> restorable.RestorePoint:
-        stored = restorable.find_restore_point(self.store, contents, self.backup.name, self.read_back)
+    def _measure_restore_point(self, contents: catalogue.Catalogue) -> None:
+        stored = restorable.find_restore_point(self.backup, self.store, contents, self.read_back)
         self.values["restorable_timestamp_seconds"] = stored.at
-        return stored
 
     def _choose(self, at: datetime) -> ChosenMember:
         enter_lab(self.backup.hosts)
@@ -248,7 +249,7 @@ class _Saving:
 
     def _prune(self) -> None:
         contents = None
-        with contextlib.suppress(StoreTrouble):  # the pruner tries again, and warns
+        with contextlib.suppress(StoreTrouble), self.store.cached_listing():  # the pruner tries again, and warns
             listed = self.pruner.read_catalogue()
             self._measure_restore_point(listed)
             contents = listed
@@ -293,9 +294,7 @@ def _find_exposure(backup: Backup, sidecar: Sidecar) -> Refused | None:
     )
 
 
-def _require_new_data(
-    backup: Backup, member: ChosenMember, contents: catalogue.Catalogue, restorable_revision: int
-) -> None:
+def _require_new_data(backup: Backup, store: Store, member: ChosenMember, contents: catalogue.Catalogue) -> None:
     """Raise an error if a snapshot of this member, which is not current, would add nothing new to the store.
 
     Frozen data must not hide newer data. Nor may its copies displace, one by one, the snapshots from before the
@@ -303,7 +302,8 @@ def _require_new_data(
     """
     item = contents.newest(backup.name)
     newest = item.sidecar if item else None
-    revision = max(restorable_revision, newest.revision if newest else 0)
+    stored = restorable.find_restore_point(replace(backup, signed_by=()), store, contents)  # unsigned data counts too
+    revision = max(stored.revision, newest.revision if newest else 0)
     if member.status.revision < revision:
         reason = f"the store has newer data, at revision {revision}"
     elif newest and newest.leaderless and newest.revision == member.status.revision:
@@ -525,13 +525,13 @@ def _count_kinds(result: Result, prefix: str) -> tuple[dict[str, int], str]:
     return dict(sorted(kinds.items(), key=lambda pair: (-pair[1], pair[0]))), ""
 
 
-def _success_metrics(sidecar: Sidecar, seconds: float) -> dict[str, float]:
+def _success_metrics(sidecar: Sidecar, seconds: float, *, is_trusted: bool) -> dict[str, float]:
     """Return the metrics to update after a snapshot was stored.
 
     A doubtful snapshot leaves the figures of the newest good snapshot unchanged, so that the alert on its age fires
     too.
     """
-    if sidecar.suspect or sidecar.leaderless:
+    if sidecar.suspect or sidecar.leaderless or not is_trusted:
         return {"suspect": int(bool(sidecar.suspect))}
     return {
         **metrics.object_count(sidecar),

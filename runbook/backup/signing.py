@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.pasting import format_command
-from runbook.base.sshsig import Key, load_key, public_text
+from runbook.base.sshsig import Key, load_key, public_keys, public_text
 from runbook.model.backup_plan import Backup
 from runbook.model.snapshot_url import accepting_unsigned
 from runbook.planfile.sources import store_file_url
@@ -17,9 +17,11 @@ from runbook.stores.sidecar import Sidecar
 def list_signers(backup: Backup) -> tuple[str, ...]:
     """Return the public keys for a plan that is derived from this one. A backup plan need not list its own key."""
     key = Signing.from_plan(backup).key
-    own = public_text(key) if key else ""
-    is_listed = any(signer.startswith(own) for signer in backup.signed_by)
-    return (*backup.signed_by, own) if own and not is_listed else backup.signed_by
+    return (*backup.signed_by, public_text(key)) if key and not _is_listed(key, backup) else backup.signed_by
+
+
+def _is_listed(key: Key, backup: Backup) -> bool:
+    return key.public_key() in public_keys(backup.signed_by)
 
 
 def load_key_for_log(backup: Backup) -> Key | None:
@@ -50,19 +52,38 @@ class Signing:
 
     key: Key | None = None
     trouble: str = ""
+    distrust: str = ""
+    """Why the plan's own ``signedBy`` refuses what is stored with this key, or without one; "" if it does not."""
 
     @classmethod
     def from_plan(cls, backup: Backup | None) -> Signing:
         """Read the key that the plan names."""
+        if not backup:
+            return cls()
         try:
-            return cls(load_key(backup.sign) if backup and backup.sign else None)
+            key = load_key(backup.sign) if backup.sign else None
         except UsageError as error:
             return cls(trouble=error.message)
+        if not backup.signed_by or (key and _is_listed(key, backup)):
+            return cls(key)
+        if not key:
+            return cls(distrust=f"{backup.file} has spec.signedBy, but spec.sign names no key")
+        return cls(key, distrust=f"spec.signedBy in {backup.file} lacks the key in {backup.sign}: {public_text(key)}")
+
+    def find_distrust(self, facts: str) -> Refused | None:
+        """Return the error for data that was stored, but that the plan's own ``signedBy`` refuses."""
+        if not self.distrust:
+            return None
+        meaning = (
+            "your restore plans refuse the new data as forged. Put the right signing key back. If you have replaced "
+            "the key on purpose, add its public key to signedBy in the backup plan and in your restore plans"
+        )
+        return Refused(self.distrust, reference="signing-key-untrusted", facts=facts, meaning=meaning)
 
     def find_shortfall(self, store_url: str, stored: Sidecar) -> Refused | None:
         """Return the error for a snapshot that was stored without the signature that its plan asks for."""
         if stored.signature or not self.trouble:
-            return None
+            return self.find_distrust(f"the snapshot was stored as {stored.name}")
         source = shlex.quote(accepting_unsigned(store_file_url(store_url, stored.name)))
         restore = f"runbook run RESTORE_PLAN --snapshot {source}"
         return Refused(

@@ -21,6 +21,7 @@ from runbook.members.followed import restoring
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Recovery
 from runbook.model.snapshot_url import SnapshotReference
+from runbook.sources.copies.given_up import AllGivenUp
 from runbook.sources.copies.in_store import StoreFiles
 from runbook.sources.download import backup_of
 from runbook.sources.foreign import names
@@ -28,7 +29,7 @@ from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.held_copy import HeldCopy
 from runbook.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
-from runbook.sources.selection import NoneFits, SelectedSnapshot, find, require_no_gap
+from runbook.sources.selection import NoneFits, SelectedSnapshot, find, judge_by_forks, require_no_gap
 from runbook.sources.signatures import Unsigned
 from runbook.stores import bundles, catalogue, cluster_names
 from runbook.stores.base import Store
@@ -58,6 +59,8 @@ def _with_specific_references() -> Iterator[None]:
         yield
     except Unsigned as error:
         raise Refused(error.what, reference="snapshot-not-signed") from error
+    except AllGivenUp as error:
+        raise Refused(error.what, reference="drill-no-snapshot") from error
     except Locked as error:
         raise Refused(str(error), reference="snapshot-locked") from error
     except Flawed as error:
@@ -72,9 +75,10 @@ def _with_specific_references() -> Iterator[None]:
 def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: DrillRecord) -> OpenedSnapshot:
     """Put the plain snapshot into ``directory``. Raises Refused for a bad backup, StoreTrouble, and OSError."""
     store.signed_by = drill.signed_by
-    if _wants_log(drill, store):
+    latest = _choose_latest(drill, store)
+    if _wants_log(drill, store, latest):
         try:
-            return _build_from_log(drill, store, keys, directory, record)
+            return _build_from_log(drill, store, latest, keys, directory, record)
         except Refused as error:
             if drill.require_log or drill.until or error.reference != "followed-log-missing":
                 raise
@@ -106,17 +110,21 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
     return verified
 
 
-def _wants_log(drill: Drill, store: Store) -> bool:
+def _choose_latest(drill: Drill, store: Store) -> restoring.BaseSnapshot | None:
+    """Return what ``?latest`` restores, if the drill is about the end of a log. Raises what blocks that restore."""
+    if drill.follow and not drill.until and not StoreFiles.from_store(store).is_foreign:
+        with contextlib.suppress(NoneFits):  # the choice of a snapshot says what is wrong with them
+            return next(restoring.find_bases_of_any_tool(store, drill.name, ""))
+    return None
+
+
+def _wants_log(drill: Drill, store: Store, latest: restoring.BaseSnapshot | None) -> bool:
     if not drill.follow or drill.until:
         return drill.follow
-    if StoreFiles.from_store(store).is_foreign:
-        return False
     if not drill.as_latest:
-        return True
-    try:
-        latest = next(restoring.find_bases_of_any_tool(store, drill.name, ""))
-    except NoneFits:
-        return False  # the choice of a snapshot says what is wrong with them
+        return not StoreFiles.from_store(store).is_foreign
+    if not latest:
+        return False
     is_log_missing = drill.require_log and not any(base_of(entry.name) for entry in store.entries())
     return bool(latest.segments) or is_log_missing
 
@@ -142,15 +150,20 @@ def _create_file(path: Path, size_bytes: int) -> IO[bytes]:
 
 
 def _build_from_log(
-    drill: Drill, store: Store, keys: list[Any], directory: Path, record: DrillRecord
+    drill: Drill,
+    store: Store,
+    latest: restoring.BaseSnapshot | None,
+    keys: list[Any],
+    directory: Path,
+    record: DrillRecord,
 ) -> OpenedSnapshot:
     """Build the snapshot from a followed log. The end of that log decides the RPO."""
     with record.phase("select"):
         try:
-            bases = restoring.find_bases(store, drill.name, drill.until, followed=True)
-            if drill.signed_by and not drill.until:
-                listed = catalogue.read_newest(store, record.began)
-                restoring.require_no_newer_unsigned(bases[0], listed, StoreFiles.from_store(store))
+            if latest and latest.segments:
+                bases = [latest]
+            else:
+                bases = restoring.find_bases(store, drill.name, drill.until, followed=True)
             if last_resort := restoring.as_last_resort(bases[0], drill.until):
                 bases.append(last_resort)
         except NoneFits as error:
@@ -201,6 +214,8 @@ def _choose(drill: Drill, store: Store, record: DrillRecord) -> tuple[SelectedSn
     recent = [] if drill.snapshot or drill.at else _list_recent(drill, store, record)
     # The newest snapshot decides the RPO, so it must be acceptable even if another one is restored.
     selected = _find_acceptable(drill, store, recent[0].name if recent else drill.snapshot, record)
+    if recent:  # a fault of the newest snapshot has failed the drill by now, although a restore would pass it over
+        selected = _follow_selection(drill, store, selected, record)
     newest = None
     if drill.random_within and not drill.snapshot:
         in_window = [
@@ -228,12 +243,26 @@ def _choose(drill: Drill, store: Store, record: DrillRecord) -> tuple[SelectedSn
     return selected, newest.taken if newest else None
 
 
+def _follow_selection(drill: Drill, store: Store, newest: SelectedSnapshot, record: DrillRecord) -> SelectedSnapshot:
+    """Return what a restore takes in place of the newest snapshot, if that was given up or is not the newest data."""
+    with contextlib.suppress(NoneFits):  # reading the newest snapshot shows what is wrong with it
+        chosen = find(store, SnapshotReference(store.url, latest="verified"), record.began, drill.name)
+        is_given_up = newest.sidecar and judge_by_forks(store, newest.sidecar, chosen.forks).abandoned
+        if is_given_up or chosen.choice:
+            return _accept(drill, store, chosen, record)
+    return newest
+
+
 def _find_acceptable(drill: Drill, store: Store, name: str, record: DrillRecord) -> SelectedSnapshot:
     """Find a snapshot, and check all that its sidecar and the store's list can show."""
     try:
         selected = find(store, SnapshotReference(store.url, name, at=drill.at), record.began, drill.name)
     except NoneFits as error:
         raise Refused(str(error), reference="drill-no-snapshot") from error
+    return _accept(drill, store, selected, record)
+
+
+def _accept(drill: Drill, store: Store, selected: SelectedSnapshot, record: DrillRecord) -> SelectedSnapshot:
     record.snapshot = {"name": selected.name, "bytes": selected.plain_size, "sha256": selected.sha256}
     for warning in selected.choice.warnings() if selected.choice else ():
         only_warns = drill.at or warning.id != "newer-faulty"

@@ -7,7 +7,8 @@ The invariant: what the plan promises, and the store could restore before prunin
    stay for as long as they would if they did.
 2. A log stays whole, with its base, until its end is older than ``follow.keep``.
 3. The newest data stays, however old: the newest verified snapshot, a log that goes beyond it, and the newest bundle.
-   If a restore has given up that data, the newest data that it has not given up stays too.
+   A restore may pass over that data, because it is unsigned or was given up. So this rule holds again among the
+   snapshots that each of the restore's filters admits.
 4. What cannot be judged stays: a snapshot with a problem, or with an unknown or future time.
 5. Under a hold, everything stays.
 
@@ -16,9 +17,10 @@ How full the store is plays no part.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields
 from datetime import UTC, datetime, timedelta
+from itertools import islice
 
 ACTIVE_LOG_PERIOD = timedelta(days=1)
 """The newest log stays at least so long after its end: a follower may continue it."""
@@ -62,8 +64,10 @@ class DatedSnapshot:
     has_complete_bundle: bool = False
     history: str = ""
     """Revisions can be compared if this is the same, and not empty."""
-    is_given_up: bool = False
-    """Whether it has writes that a restore has given up."""
+
+
+Filters = Mapping[str, Callable[[DatedSnapshot], bool]]
+"""The tests by which a restore chooses, by words such as "that the plan trusts". Few snapshots are put to them."""
 
 
 @dataclass(frozen=True)
@@ -75,7 +79,13 @@ class RetentionDecision:
 
 
 def decide_retention(
-    snapshots: Sequence[DatedSnapshot], keep: RetentionCounts, log_keep: timedelta, now: datetime, *, held: bool = False
+    snapshots: Sequence[DatedSnapshot],
+    keep: RetentionCounts,
+    log_keep: timedelta,
+    now: datetime,
+    *,
+    held: bool = False,
+    filters: Filters = frozendict(),
 ) -> RetentionDecision:
     """Apply the policy to all snapshots of one cluster."""
     keep_reasons = {snapshot.name: [snapshot.problem] for snapshot in snapshots if snapshot.problem}
@@ -86,18 +96,19 @@ def decide_retention(
     ]
 
     kept_logs = _find_newest_logs(newest_first, sound_snapshots, now)
-    present = [snapshot for snapshot in sound_snapshots if not snapshot.is_given_up]
-    if present != sound_snapshots:
-        kept_logs |= _find_newest_logs(present, present, now)
+    for admits in filters.values():
+        bases = (snapshot for snapshot in sound_snapshots if snapshot.log_end)
+        admitted = [*islice(filter(admits, sound_snapshots), 1), *islice(filter(admits, bases), 1)]
+        kept_logs |= _find_newest_logs(admitted, admitted, now)
     for snapshot in snapshots:
         if snapshot.log_end and (held or now - snapshot.log_end <= log_keep):
             kept_logs.add(snapshot.name)
     for name in kept_logs:
         keep_reasons[name].append("base of the shipped log")
 
-    for reason, candidates in _find_irreplaceable(sound_snapshots).items():
-        if candidates and not keep_reasons[candidates[0].name]:
-            keep_reasons[candidates[0].name].append(reason)
+    for reason, candidates in _find_irreplaceable(sound_snapshots, filters):
+        if (best := next(candidates, None)) and not keep_reasons[best.name]:
+            keep_reasons[best.name].append(reason)
     if held:
         keep_reasons = {name: snapshot_reasons or ["hold"] for name, snapshot_reasons in keep_reasons.items()}
     return RetentionDecision(keep_reasons, frozenset(kept_logs))
@@ -123,17 +134,21 @@ def _find_newest_logs(
     return names
 
 
-def _find_irreplaceable(sound_snapshots: Sequence[DatedSnapshot]) -> dict[str, list[DatedSnapshot]]:
-    """Return the candidates for each reason, the best first. A clock that was behind makes new data look old."""
+def _find_irreplaceable(
+    sound_snapshots: Sequence[DatedSnapshot], filters: Filters
+) -> Iterator[tuple[str, Iterator[DatedSnapshot]]]:
+    """Yield each reason with its candidates, the best first. A clock that was behind makes new data look old."""
     comparable = [
         snapshot for snapshot in sound_snapshots if snapshot.history and snapshot.history == sound_snapshots[0].history
     ]
-    return {
-        "has the highest revision": sorted(comparable, key=lambda snapshot: -snapshot.revision),
-        "newest that no restore gave up": [snapshot for snapshot in sound_snapshots if not snapshot.is_given_up],
-        "has the newest bundle": [snapshot for snapshot in sound_snapshots if snapshot.has_bundle],
-        "has the newest complete bundle": [snapshot for snapshot in sound_snapshots if snapshot.has_complete_bundle],
-    }
+    with_bundle = [snapshot for snapshot in sound_snapshots if snapshot.has_bundle]
+    with_complete_bundle = [snapshot for snapshot in sound_snapshots if snapshot.has_complete_bundle]
+    yield "has the highest revision", iter(sorted(comparable, key=lambda snapshot: -snapshot.revision))
+    yield "has the newest bundle", iter(with_bundle)
+    yield "has the newest complete bundle", iter(with_complete_bundle)
+    for reason, admits in filters.items():
+        yield f"newest {reason}", filter(admits, sound_snapshots)
+        yield f"has the newest complete bundle {reason}", filter(admits, with_complete_bundle)
 
 
 _TIERS: Mapping[str, Callable[[datetime], object]] = {

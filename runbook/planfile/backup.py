@@ -161,7 +161,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
         follow=LogShipping(**follow_ages, wanted="follow" in spec),
         drill=_build_weekly_drill(spec["drill"].get("identityFile", ""), base) if "drill" in spec else None,
         sign=absolute_local_path(spec["sign"], base) if spec.get("sign") else None,
-        signed_by=tuple(spec.get("signedBy", ())) if spec.get("sign") else (),
+        signed_by=tuple(spec.get("signedBy", ())),
         metrics=absolute_local_path(metrics, base) if metrics else None,
         file=file,
         text=text,

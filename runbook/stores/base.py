@@ -125,6 +125,16 @@ class Store(ABC):
         """Let the store answer all questions about its list from one look, for a block that only reads."""
         yield
 
+    @contextlib.contextmanager
+    def requiring(self, signed_by: tuple[str, ...]) -> Iterator[None]:
+        """Require these keys within the block, for a command that writes the store and asks what a restore would do."""
+        earlier = self.signed_by
+        self.signed_by = signed_by
+        try:
+            yield
+        finally:
+            self.signed_by = earlier
+
     def extend_retries(self) -> None:  # noqa: B027 - only an object store repeats requests
         """Repeat every failed request for as long as a transfer's: a backup's next chance is hours away."""
 

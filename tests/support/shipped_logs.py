@@ -46,13 +46,15 @@ class History:
         self.shelf.write(with_signature(sidecar, self.key) if signed else sidecar)
         return sidecar
 
-    def ship(self, base: Sidecar, hours: Sequence[float], *, writes: int = 99, signed: bool = True) -> list[Path]:
+    def ship(
+        self, base: Sidecar, hours: Sequence[float], *, writes: int = 99, signed: bool = True, start: int = REVISION
+    ) -> list[Path]:
         """Add a segment for each time. In the first ``writes`` of them, the member has reported a new revision."""
         with SAMPLE.open("rb") as file:
             head = Header(open_database(file).applied())
         chain = Chain(self.shelf.store, self.key if signed else None, base, head)
         for number, age in enumerate(hours, 1):
-            chain.append(replace(head, at=int(self.ago(age).timestamp()), revision=REVISION + min(number, writes)), [])
+            chain.append(replace(head, at=int(self.ago(age).timestamp()), revision=start + min(number, writes)), [])
         return sorted(self.shelf.path.glob(f"{base.name}.*.log"))
 
     def plan(self, source: str = "", **settings: Any) -> Path:

@@ -15,7 +15,7 @@ from runbook.backup.follow import chain as chains
 from runbook.backup.follow.chain import Chain
 from runbook.backup.follow.member import FollowedMember, MemberStatus
 from runbook.backup.follow.tail import BATCH_BYTES, BrokenLog, OtherHistory, Tail, entry_mark
-from runbook.backup.signing import load_key_for_log
+from runbook.backup.signing import Signing, load_key_for_log
 from runbook.backup.suspicion import Baseline
 from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused, RunbookError, Unavailable
@@ -82,20 +82,24 @@ class Follower:
         self._members = members
         self._tell = tell
         self._key = load_key_for_log(backup)
+        self.distrust = Signing.from_plan(backup).find_distrust("the log is shipped all the same")
+        """The error if the plan's own ``signedBy`` refuses what this follower ships."""
         self.chain: Chain | None = None
         self.tail: Tail | None = None
         self.revision = 0
         self.shipped_until = 0.0
         self._next_base_attempt = 0.0
         self._is_new_base_requested = False
-        self._read_back = ReadBack(store)
+        self._read_back = ReadBack(store, () if self.distrust else backup.signed_by)
         self._restore_limit = math.inf
         """The time up to which ``?latest`` restores, if that was not the log's end at the last look."""
 
     @property
     def restorable_until(self) -> float:
         """The time up to which ``?latest`` has all writes; 0 if it would fail."""
-        return min(self._restore_limit, max(self.shipped_until, self.chain.head.at)) if self.chain else 0
+        if self.distrust or not self.chain:
+            return 0
+        return min(self._restore_limit, max(self.shipped_until, self.chain.head.at))
 
     def start_anew(self) -> None:
         """Take a new base in the next round, whatever the cluster holds."""
@@ -110,7 +114,8 @@ class Follower:
     def sync_with_store(self) -> None:
         """Learn from the store where to continue. Raises StoreTrouble."""
         try:
-            stored = self._stored_chain()
+            with self._store.cached_listing():
+                stored = self._stored_chain()
         except StoreTrouble as error:
             if error.reason != "archived":
                 raise
@@ -132,8 +137,8 @@ class Follower:
         self._update_restore_limit(contents, chain)
         return chain
 
-    def _update_restore_limit(self, contents: catalogue.Catalogue, chain: Chain | None) -> None:
-        stored = restorable.find_restore_point(self._store, contents, self._backup.name, self._read_back)
+    def _update_restore_limit(self, contents: catalogue.Catalogue | None, chain: Chain | None) -> None:
+        stored = restorable.find_restore_point(self._backup, self._store, contents, self._read_back)
         self._restore_limit = math.inf if chain and stored.revision >= chain.head.revision else stored.at
 
     def run_round(self) -> None:
@@ -146,8 +151,7 @@ class Follower:
             except AlreadyThere:  # from another follower, or from a write that only seemed to fail
                 self.sync_with_store()
         if self.chain is not previous and self._restore_limit < math.inf:  # a new base may have mended it
-            with contextlib.suppress(StoreTrouble):
-                self._update_restore_limit(catalogue.read_newest(self._store, datetime.now(UTC)), self.chain)
+            self._update_restore_limit(None, self.chain)
 
     def hosts_time(self) -> datetime | None:
         """Return the time on a member's host, as a second opinion; None if it does not answer."""

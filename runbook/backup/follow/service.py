@@ -35,7 +35,7 @@ PRUNE_EVERY = 3600.0
 METRICS = Textfile(
     "runbook_follow_",
     {
-        "up": "1 if the last round succeeded, else 0.",
+        "up": "1 if the last round succeeded, and the plan trusts its signing key, else 0.",
         "shipped_timestamp_seconds": "The store has all writes up to this time. Alert on time() minus this value.",
         "restorable_timestamp_seconds": "?latest has all writes up to this time; 0 if it would fail.",
         "lag_seconds": "Age of the newest data in the store when this file was written.",
@@ -98,6 +98,9 @@ class Service:
 
         With ``once``, return the chain as soon as it has a segment. Otherwise the loop ends only with an error.
         """
+        distrust = self._follower.distrust
+        if distrust and not once:
+            self._tell(f"warning: {distrust.message}; {distrust.meaning}")
         every = self._backup.follow.every
         rounds = itertools.count(1)
         rounds_per_check = max(1, min(ROUNDS_PER_STORE_CHECK, int(STORE_CHECK_EVERY / every)))
@@ -133,8 +136,10 @@ class Service:
                 self._prune_if_due()
             if once and self._pruning:
                 self._pruning.result()
-            self.write_metrics(up=not failures)
+            self.write_metrics(up=not (failures or distrust))
             if once and (chain := self._follower.chain) and chain.count:
+                if distrust:
+                    raise distrust
                 return chain
             self._sleep(max(failures, began + every - time.monotonic()))
 

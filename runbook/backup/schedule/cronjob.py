@@ -134,6 +134,8 @@ def plan_for_pod(backup: Backup) -> dict[str, Any]:
         spec["encrypt"] = {"recipients": list(backup.recipients)}
     if backup.sign:
         spec["sign"] = f"{SIGNING_DIRECTORY}/{SIGNING_ENTRY}"
+    if backup.signed_by:
+        spec["signedBy"] = list(backup.signed_by)
     spec["keep"] = {tier: getattr(keep, tier) for tier in ("last", "hourly", "daily", "weekly", "monthly")}
     if backup.follow.wanted:  # the pod prunes the log too
         spec["follow"] = {"keep": format_duration(backup.follow.keep)}

@@ -26,10 +26,10 @@ FEW_SEGMENTS = 16
 class ReadBack:
     """Remembers what it has found intact, for as long as the store lists the same size and time."""
 
-    def __init__(self, store: Store, recent: int = 0) -> None:
+    def __init__(self, store: Store, signed_by: Sequence[str] = (), recent: int = 0) -> None:
         self._recent = recent or RECENT_SEGMENTS
         self._store = store
-        self._keys = sshsig.public_keys(store.signed_by)
+        self._keys = sshsig.public_keys(signed_by)
         self._intact_bases: set[StoreEntry] = set()
         self._headers: dict[StoreEntry, segment.Header] = {}
 

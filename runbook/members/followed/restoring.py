@@ -71,6 +71,10 @@ LATER_RELEASE = "later-release"
 """The ID of warnings and notes about a file that this program is too old for."""
 
 
+class _UnsignedSegment(Unsealable):
+    """A segment lacks the signature that the store requires."""
+
+
 @dataclass(frozen=True)
 class BaseSnapshot:
     """A snapshot, and the names of its log's segments in the store; none if it was not followed.
@@ -96,6 +100,8 @@ class BaseSnapshot:
     """A snapshot without a log whose date is the time that was asked for. It is taken if no log has that time."""
     cut: Cut | None = None
     """Set if a fork has given up the writes after a revision that the snapshot or its log may have passed."""
+    unsigned: signatures.Unsigned | None = None
+    """The refusal to raise if this base lacks the moment that was asked for, because unsigned data may have it."""
 
     @property
     def is_given_up(self) -> bool:
@@ -136,7 +142,7 @@ class BaseSnapshot:
                 if next_segment.header.previous != previous:
                     raise Unsealable("does not continue the log")
                 if self.store.signed_by and not next_segment.is_signed(keys):
-                    raise Unsealable(f"is {NOT_SIGNED}")
+                    raise _UnsignedSegment(f"is {NOT_SIGNED}")
                 previous = next_segment.header.sha256
                 yield next_segment
 
@@ -237,19 +243,22 @@ def find_bases(
     old_enough = [base for base in all_bases if _is_requested(base.sidecar, name, until)]
     if name and not old_enough:
         raise Refused(f"{store.url} no longer has an intact {name}", reference="snapshot-unavailable")
+    unsigned = None if name else _find_unsigned_for_moment(store, listed, all_bases[0], old_enough, until)
     if not old_enough:
+        if unsigned and all_bases[-1].sidecar.taken_at != latest:
+            raise unsigned
         return [_take_oldest_at_its_date(all_bases, until)]
     if not name:
         require_no_gap(
             store, listed, old_enough[0].sidecar, _latest_base_time(until, all_bases[: all_bases.index(old_enough[0])])
         )
     if until.startswith(BEFORE_DELETE):  # every base may be tried, so none is downloaded to choose
-        return list(_skip_covered_bases(old_enough, continues_by_metadata))
+        return [replace(base, unsigned=unsigned) for base in _skip_covered_bases(old_enough, continues_by_metadata)]
     bases = _take_bases_to_try(_skip_covered_bases(old_enough, continues), until)
     if until or name:
         hint = _describe_next_log(all_bases, until)
         begun_at_moment = None if name else _find_begun_at(all_bases, latest)
-        return [replace(base, next_log_hint=hint, begun_at_moment=begun_at_moment) for base in bases]
+        return [replace(base, next_log_hint=hint, begun_at_moment=begun_at_moment, unsigned=unsigned) for base in bases]
     return [replace(base, late=late_arrivals.find_late_snapshots(listed, base.sidecar)) for base in bases]
 
 
@@ -259,11 +268,27 @@ def _require_a_signed_base(store: Store, listed: catalogue.Catalogue, cluster: s
     unsigned = signatures.list_unsigned(items)
     if not unsigned or any(item.is_good for item in items):
         return
+    raise _unsigned_error(store, unsigned[0].name, until, name)
+
+
+def _find_unsigned_for_moment(
+    store: Store, listed: catalogue.Catalogue, newest: BaseSnapshot, old_enough: Sequence[BaseSnapshot], until: str
+) -> signatures.Unsigned | None:
+    """Return the refusal for an unsigned snapshot that is closer before the moment than any signed one, or None."""
+    for sidecar in signatures.list_unsigned_rivals(listed, newest.sidecar) if until else ():
+        is_closer = not old_enough or sidecar.sort_key > old_enough[0].sidecar.sort_key
+        if until.startswith(BEFORE_DELETE) or (is_closer and _is_before(sidecar, until)):
+            return _unsigned_error(store, sidecar.name, until)
+    return None
+
+
+def _unsigned_error(store: Store, file: str, until: str, base: str = "") -> signatures.Unsigned:
+    """Return the refusal of an unsigned file. Its way out restores the same moment."""
     source = f"{store.url}?latest"
     if until:
-        source += f"&name={name}" if name else ""
+        source += f"&name={base}" if base else ""
         source += f"&until={quote(until, safe=':/')}"
-    raise signatures.Unsigned(store, unsigned[0].name, unsigned_source=source)
+    return signatures.Unsigned(store, file, unsigned_source=source)
 
 
 def _list_bases(
@@ -369,8 +394,10 @@ def find_bases_of_any_tool(
 ) -> Iterator[BaseSnapshot]:
     """Return the bases to try, as :func:`find_bases` does, but include the backups of other tools."""
     with store.cached_listing():
-        return _find_bases_of_any_tool(
-            StoreFiles.from_store(store, wanted), cluster, until, name, needs_bundle, continues, known
+        files = StoreFiles.from_store(store, wanted)
+        listed = _read_catalogue(store, datetime.now(UTC), until, name)
+        return choose_bases(
+            files, listed, cluster, until, name, needs_bundle=needs_bundle, continues=continues, known=known
         )
 
 
@@ -386,12 +413,24 @@ def _read_catalogue(store: Store, now: datetime, until: str, name: str) -> catal
     return catalogue.read_newest(store, now, _parse_until_time(until))
 
 
-def _find_bases_of_any_tool(
-    shelf: StoreFiles, cluster: str, until: str, name: str, needs_bundle: bool, continues: ContinuityTest, known: Forks
+def choose_bases(
+    shelf: StoreFiles,
+    listed: catalogue.Catalogue,
+    cluster: str,
+    until: str = "",
+    name: str = "",
+    *,
+    needs_bundle: bool = False,
+    continues: ContinuityTest = continues_by_metadata,
+    known: Forks = NO_FORKS,
 ) -> Iterator[BaseSnapshot]:
+    """Return what a plan would restore from a store that has been listed. Raises whatever would block that restore.
+
+    A run, `snapshot list`, `snapshot verify`, drills and the metrics all get their answer here. Other tools' backups
+    are downloaded to compare them, so a caller that cannot afford that passes a ``shelf`` without them.
+    """
     store = shelf.store
     now = datetime.now(UTC)
-    listed = _read_catalogue(store, now, until, name)
     if not (until or name):
         shelf = replace(shelf, forks=read_forks(store, listed, known))
         listed = replace(read_past_given_up(store, listed, shelf.forks, now), fork_records=())  # they are read now
@@ -406,6 +445,10 @@ def _find_bases_of_any_tool(
         return _find_own_then_foreign_bases(shelf, cluster, until, listed, continues)
     try:
         own_bases = find_bases(store, cluster, until, name, listed=listed, continues=continues, known=shelf.forks)
+    except Refused as error:
+        if error.reference == "moment-outside-window" and (file := _find_unsigned_file_before(shelf, until)):
+            raise _unsigned_error(store, file, until) from error
+        raise
     except AllGivenUp as error:
         newest = find_usable(store, listed, None, now, cluster)[0]
         return iter(
@@ -418,7 +461,7 @@ def _find_bases_of_any_tool(
         end = base.end
     except segment.LaterSegment:  # the restore from that log names the format
         return iter(own_bases)
-    require_no_newer_unsigned(base, listed, shelf)
+    _require_no_newer_unsigned(base, listed, shelf)
     _require_signed_end(base)
     signatures.require_confirmed(
         store, shelf.forks, lambda forks: find_bases(store, cluster, "", listed=listed, known=forks)[0].pinned_url
@@ -430,10 +473,11 @@ def _find_bases_of_any_tool(
         about_forks = (warning for warning in base.warnings if warning.id in FORK_WARNINGS)
         choice = replace(choice, store_warnings=(*about_forks, *choice.store_warnings))
         return iter([_base_of_foreign_backup(best, choice)])
-    return iter([replace(base, warnings=(*base.warnings, *choice.warnings()))])
+    warnings = choice.warnings()
+    return iter([replace(base, warnings=(*base.warnings, *warnings)) if warnings else base])
 
 
-def require_no_newer_unsigned(base: BaseSnapshot, listed: catalogue.Catalogue, files: StoreFiles) -> None:
+def _require_no_newer_unsigned(base: BaseSnapshot, listed: catalogue.Catalogue, files: StoreFiles) -> None:
     """Raise Unsigned if a file without the required signature may have later data than a base with its log.
 
     A snapshot that somebody has saved without the key stops counting once the signed log has passed it.
@@ -454,6 +498,12 @@ def require_no_newer_unsigned(base: BaseSnapshot, listed: catalogue.Catalogue, f
     if followed and followed.end and followed.end.revision > revision and followed.end.at > signed.last_write:
         raise signatures.Unsigned(store, followed.sidecar.name, base.pinned_url, followed.pinned_url)
     signatures.require_no_newer_foreign_file(files, signed.last_write, base.pinned_url)
+
+
+def _find_unsigned_file_before(shelf: StoreFiles, until: str) -> str:
+    """Return the name of another tool's backup that may have the moment, if the store requires a signature; or ""."""
+    time = _parse_until_time(until)
+    return next((backup.entry.name for backup in shelf.unsigned if not time or backup.taken <= time), "")
 
 
 def _require_signed_end(base: BaseSnapshot) -> None:
@@ -598,6 +648,7 @@ class StoredLog:
     has_later_format: bool = False
     """The log continues with a segment of a later release."""
     _clock: list[tuple[int, int]] = field(default_factory=list, init=False)
+    _unsigned_segment: str = field(default="", init=False)
 
     def build(self, snapshot: IO[bytes], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
         """Apply the log to the verified ``snapshot`` of the base. Raises Refused, StoreTrouble and OSError.
@@ -617,14 +668,16 @@ class StoredLog:
                 raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
             except Refused as error:
                 if fault and error.reference in BASE_TOO_NEW:
-                    raise self._refusal(f"{fault}; {error.message}") from error
+                    raise self._refusal(f"{fault}; {error.message}", recovery.until) from error
                 raise
         if fault and not until:
             message = f"{fault}; the intact part ends at until={report.revision} ({rfc3339(self.end)})"
-            raise self._refusal(message)
+            raise self._refusal(message, recovery.until)
         return report
 
-    def _refusal(self, message: str) -> Refused:
+    def _refusal(self, message: str, until: str) -> Refused | signatures.Unsigned:
+        if self._unsigned_segment and until:
+            return _unsigned_error(self.base.store, self._unsigned_segment, until, self.base.sidecar.name)
         if self.has_later_format:
             return Refused(message, reference="later-release")
         return Refused(message, reference="followed-log-broken")
@@ -645,7 +698,9 @@ class StoredLog:
                 self._clock.append((next_segment.header.revision, self.end))
         except Unsealable as error:
             self.has_later_format = isinstance(error, segment.LaterSegment)
-            return f"{self.base.store.url}/{segment_name(sidecar.name, good_segments)} {error}"
+            name = segment_name(sidecar.name, good_segments)
+            self._unsigned_segment = name if isinstance(error, _UnsignedSegment) else ""
+            return f"{self.base.store.url}/{name} {error}"
         return ""
 
     def load_without_snapshot(self, entries: Entries) -> str:

@@ -226,6 +226,9 @@ def _build_on_stored_base(
         return build_on(last_resort)
     if newest_base.begun_at_moment:
         return build_on(newest_base.begun_at_moment)
+    if newest_base.unsigned and (is_too_new or not newest_base.segments):
+        with offering_other_sources(plan):
+            raise newest_base.unsigned from failures[0]
     problems = [error.problem for error in failures]
     if newest_base.next_log_hint:
         problems[0] = f"{newest_base.next_log_hint}; with the older {newest_base.sidecar.name}: {problems[0]}"

@@ -14,6 +14,7 @@ class NewerBackupUnread(StoreTrouble):
     """A file that runbook cannot read may be the newest backup. ``older`` is the best readable source, or ""."""
 
     def __init__(self, file: ReadBackup, older: str = "") -> None:
+        self.file = file
         self.repair = file.unopened.do if file.unopened else "make it readable, and try again."
         self.offers = {}
         if file.unopened:

@@ -223,6 +223,8 @@ class BackupReader:
     forks: Forks = NO_FORKS
     wants_only_later: bool = False
     """Whether a file stays unread whenever its position shows that the best copy continues it."""
+    spare_files: int = SPARE_FILES
+    """How many small files are read without a reason, in case their dates hide later data."""
     read: list[ReadBackup] = field(default_factory=list)
     deltas: list[Backup] = field(default_factory=list)
     """Another tool's files with the writes after a snapshot. runbook cannot apply them."""
@@ -475,7 +477,7 @@ class BackupReader:
         """Return True if a file may be read without a reason, and count it as read so."""
         size = lead.backup.entry.size
         is_sample = not lead.likely and len(series.read) < 2
-        is_cheap = len(self._spent) < SPARE_FILES and sum(self._spent) + size <= SPARE_BYTES
+        is_cheap = len(self._spent) < self.spare_files and sum(self._spent) + size <= SPARE_BYTES
         if is_cheap and (is_sample or len(series.claims) <= FEW_FILES):
             self._spent.append(size)
             return True

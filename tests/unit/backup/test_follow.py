@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import shutil
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -17,7 +18,7 @@ import pytest
 from runbook.backup import restorable
 from runbook.backup.follow import service
 from runbook.backup.pruning import Pruner
-from runbook.base.errors import RunbookError
+from runbook.base.errors import Refused, RunbookError
 from runbook.base.text import rfc3339
 from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.cluster.identity import Identity
@@ -26,7 +27,6 @@ from runbook.model.plan_digest import plan_digest
 from runbook.operate.snapshots.recovered_snapshot import pin_source
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.operate.snapshots.store_selection import select_snapshot
-from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import LocalStore
 from tests.support import wal
@@ -396,6 +396,22 @@ def test_a_running_follower_stores_nothing_more_for_a_key_that_the_plan_has_drop
     assert_latest_is(site, etcd.state())
 
 
+def test_with_a_key_that_the_plan_does_not_trust_the_log_is_shipped_and_the_metrics_report_a_failure(
+    site: FollowedStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (etcd, *_) = site.members
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", site.home / "wrong"], check=True)
+    plan = site.backup(sign="wrong", signedBy=site.keys["signedBy"], metrics=str(site.home))
+    monkeypatch.setattr(service, "FollowedMember", lambda _: LocalMember(plan, etcd.data, etcd))
+    with pytest.raises(Refused) as refusal:
+        service.follow(plan, print, once=True, new_base=False)
+    assert refusal.value.reference == "signing-key-untrusted"
+    assert site.files(".log")
+    values = service.METRICS.read(service.METRICS.file(site.home, "prod"))
+    assert values["up"] == 0
+    assert values["restorable_timestamp_seconds"] == 0
+
+
 def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(
     site: FollowedStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -434,7 +450,7 @@ def test_a_log_that_cannot_be_restored_is_reported_and_replaced(
     file = site.files(ending)[0]
     file.write_bytes(file.read_bytes()[:-4] + b"rust")
     store = site.shelf.store
-    assert restorable.find_restore_point(store, catalogue.read(store, datetime.now(UTC)), "prod").at == 0
+    assert restorable.find_restore_point(site.backup(), store).at == 0
     follower.sync_with_store()
     assert follower.restorable_until == 0
     follower.run_round()

@@ -31,6 +31,7 @@ class Scripted:
     """A follower whose rounds end as listed: with an error or None, and whether a host is locked then."""
 
     chain = None
+    distrust = None
     lacks_room = False
 
     def __init__(self, rounds: list[tuple[RunbookError | None, bool]]) -> None:

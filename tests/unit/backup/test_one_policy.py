@@ -86,6 +86,7 @@ class Site:
         follower = Mock(
             chain=chain, lacks_room=False, shipped_until=1, restorable_until=1, revision=1, hosts_time=lambda: None
         )
+        follower.distrust = None
         follower.run_round.side_effect = during_the_round
         service.Service(WatchedPlanFile(self.plan), follower, print).loop(once=True)
         return service.METRICS.read(service.METRICS.file(self.home, "prod"))

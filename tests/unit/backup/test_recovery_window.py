@@ -208,7 +208,7 @@ def test_a_log_that_has_stopped_is_a_gap_and_one_that_lags_by_seconds_is_not(his
 def test_an_unsigned_log_does_not_count_for_a_plan_that_requires_signatures(history):
     history.ship(history.save(9), [0], signed=False)
     assert_verdict(history, "1h", PASSES)
-    assert_verdict(history, "1h", "backup-too-old", history.plan(**history.signed))
+    assert_verdict(history, "1h", "snapshot-not-signed", history.plan(**history.signed))
 
 
 @pytest.mark.parametrize(
@@ -344,6 +344,9 @@ def test_another_tools_file_counts_and_is_named_as_unchecked(history, monkeypatc
     assert_verdict(history, "2h", "backup-too-old")  # once it is read, it shows that it is not of this cluster
     kube_system = (2, b"/registry/namespaces/kube-system", b'{"metadata": {"uid": "a"}}')
     objects = [kube_system, (3, b"/registry/configmaps/kube-system/kubeadm-config", b"v")]
+    put_file(history, "etcd-{}.db", 1, snapshot(keyspace(objects)))
+    assert_verdict(history, "2h", "backup-too-old")  # ?latest does not take it, because its revision is lower
+    objects = [(revision + REVISION, key, value) for revision, key, value in objects]
     put_file(history, "etcd-{}.db", 1, snapshot(keyspace(objects)))
     assert_verdict(history, "2h", PASSES)
     assert "another tool's files are unchecked" in history.list(history.plan()).stdout
@@ -559,13 +562,13 @@ def test_a_new_file_that_is_no_snapshot_does_not_hide_that_backups_have_stopped(
     assert_verdict(history, "41h", PASSES)
 
 
-def test_only_the_newest_snapshot_is_read_and_no_copy_is_kept(history, monkeypatch):
+def test_only_the_newest_snapshots_are_read_and_no_copy_is_kept(history, monkeypatch):
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
-    for hours in (2, 3, 4):
-        put_file(history, "etcd-{}.db", hours, DATA)
+    for hours in (2, 3, 4, 5):
+        os.utime(put_file(history, "etcd-{}.db", hours, DATA), (history.ago(hours).timestamp(),) * 2)
     broken = put_file(history, "etcd-{}.db", 1, DATA[:-5000])
     listed = history.json(history.plan(), "--max-age=5h")
-    assert [backup["read"] for backup in listed["backups"]] == [True, True, False, False]
+    assert [backup["read"] for backup in listed["backups"]] == [True, True, True, False, False]
     assert broken.name in listed["doubts"][0]
     assert not held_copy.find(f"{history.shelf.url}/{listed['latest_source']}")
 
@@ -575,8 +578,9 @@ def test_a_file_that_the_store_refuses_does_not_count(history, monkeypatch):
         raise PermissionError(lead.backup.place)
 
     put_file(history, "etcd-{}.db", 1, DATA)
-    monkeypatch.setattr("runbook.backup.other_backups.read_backup", refuse)
-    assert "could not be read" in history.json(history.plan(), "--max-age=2h", code=3)["error"]
+    monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
+    monkeypatch.setattr("runbook.sources.copies.reading.read_backup", refuse)
+    assert "cannot read" in history.json(history.plan(), "--max-age=2h", code=3)["error"]
     assert history.list(history.plan(), "--max-age=2h", code=3).stdout.split()[:2] == ["Restorable", "unknown:"]
 
 

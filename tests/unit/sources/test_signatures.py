@@ -12,6 +12,7 @@ import pytest
 from runbook.backup.follow.chain import Chain
 from runbook.backup.follow.follower import Follower
 from runbook.base.errors import Refused, UsageError
+from runbook.base.text import rfc3339
 from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.members.followed import segment
 from runbook.model.plan import FreshHosts, RepairPlan, StoreLocation
@@ -124,6 +125,23 @@ def test_a_store_without_any_signature_can_still_be_restored_with_its_log(histor
     base = history.save(3, signed=False)
     history.ship(base, [1], signed=False)
     assert require_refusal_and_follow_it(history.plan(**history.signed)) == [base.name]
+
+
+@pytest.mark.parametrize("has_older_signed_log", [False, True], ids=["before all signed data", "between signed logs"])
+def test_a_moment_in_an_unsigned_log_is_untrusted_and_not_missing(history, has_older_signed_log):
+    if has_older_signed_log:
+        history.ship(history.save(9), [8], writes=0)
+    unsigned = history.save(5, signed=False)
+    history.ship(unsigned, [4, 3], writes=0, signed=False)
+    history.ship(history.save(2), [1], writes=0)
+    plan = history.plan(f"{history.shelf.url}?latest&until={rfc3339(history.ago(4))}", **history.signed)
+    with pytest.raises(Refused) as refusal:
+        restore(plan)
+    assert refusal.value.reference == "snapshot-not-signed"
+    assert unsigned.name in refusal.value.message
+    (step,) = refusal.value.next
+    assert f"until={rfc3339(history.ago(4))}" in step.command
+    assert "unsigned=accept" in step.command
 
 
 def test_the_way_out_keeps_the_moment_that_was_asked_for(history):
