@@ -183,11 +183,9 @@ class LocalStore(Store):
             os.close(fd)
 
     def remove(self, name: str) -> None:
-        """Remove a file and sync the directory, so that the file does not reappear."""
-        with self._translating_errors(f"remove {name} from"):
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(self._path_of(name))
-            sync(self.path)
+        """Remove a file, without waiting for the disk. If a power cut brings it back, the next prune removes it."""
+        with self._translating_errors(f"remove {name} from"), contextlib.suppress(FileNotFoundError):
+            os.unlink(self._path_of(name))
 
     def _find_unmounted(self, script: str) -> tuple[mounts.UnmountedDisk, ...]:
         return mounts.find_unmounted_locally(script, str(self.path))
