@@ -17,7 +17,9 @@ from runbook.model.retention import RetentionCounts
 from runbook.stores import catalogue
 from runbook.stores.sidecar import StoredBundle, with_signature
 from tests.support.backup_plan import make_backup_plan
+from tests.support.forks import make_fork, write_record
 from tests.support.shipped_logs import History
+from tests.support.store import REVISION
 
 
 @pytest.fixture
@@ -56,6 +58,13 @@ def test_a_newer_snapshot_with_another_key_fails_the_checks_of_the_backup_plan(h
     history.save(1)
     done = CliRunner().invoke(cli, ["snapshot", *words, str(make_plan(history, "wrong").file), "--output=json"])
     assert json.loads(done.stdout)["reference"] == "snapshot-not-signed"
+
+
+def test_the_check_fails_if_an_unconfirmed_record_would_block_the_restore(history):
+    history.save(3)
+    history.save(1, revision=REVISION + 9)
+    write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
+    assert history.json(make_plan(history, "key").file, "--max-age=9h", code=3)["restorable"] is None
 
 
 def test_pruning_keeps_the_newest_trusted_snapshot_with_its_log_and_the_newest_trusted_bundle(history):
