@@ -173,6 +173,8 @@ def _update_hosts(plan: Plan, values: Values) -> None:
     if spec.get("workers"):  # a worker may have become a control plane
         hosts = {node.host for node in _list_arrived(plan)}
         spec["workers"] = [worker for worker in spec["workers"] if _host_of(worker) not in hosts]
+        if not spec["workers"]:
+            del spec["workers"]  # an emptied list would have the whole file written anew, without its comments
 
 
 def _host_of(worker: str | Values) -> str:

@@ -57,6 +57,14 @@ def test_after_a_restore_on_new_machines_both_plans_get_the_new_hosts_and_keep_a
     assert [task["id"] for task in complete(plan_for_new_machines())] == ["take-snapshot", "restart-log-shipping"]
 
 
+def test_a_worker_that_has_become_a_control_plane_is_no_worker_any_more():
+    file = Path("restore.yaml")
+    file.write_text(file.read_text().replace("workers: []", "workers:\n    - cp4.internal"))
+    type_updates(complete(plan_for_new_machines()))
+    assert planfile.load(file).workers == ()
+    assert "# with the shipped log" in file.read_text()
+
+
 def test_a_moved_member_gets_its_new_address():
     text = repair_plans.text("readdress: m2").replace("cp2", "10.0.9.9").replace("10.0.1.11", "10.0.9.9")
     type_updates(complete(planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0]))
