@@ -23,7 +23,10 @@ def create_kept_directory(parent, file):
 
 @pytest.mark.parametrize(
     ("names", "is_kept"),
-    [pytest.param((), True, id="a plain finish"), pytest.param(REMOVE_EVERYTHING, False, id="with --discard-kept")],
+    [
+        pytest.param((".second.old",), True, id="a plain finish"),
+        pytest.param(REMOVE_EVERYTHING, False, id="with --discard-kept"),
+    ],
 )
 def test_a_data_directory_that_was_set_aside_whole_is_kept_with_what_it_contains(tmp_path, names, is_kept):
     old = tmp_path / ".second.old"

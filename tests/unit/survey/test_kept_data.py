@@ -50,6 +50,27 @@ def test_kept_data_is_found_without_a_journal(tmp_path, path):
     assert found.run == RUN
 
 
+def test_the_removal_follows_no_link_that_has_taken_the_place_of_kept_data(tmp_path):
+    kept = tmp_path / f"etcd/.{RUN}.old"
+    keep(kept)
+    listed = ask(tmp_path)
+    (tmp_path / "events/member").mkdir(parents=True)
+    kept.rename(tmp_path / "moved")
+    kept.symlink_to(tmp_path / "events")
+    subprocess.run(kept_data.remove(listed, 10).argv, check=True)
+    assert (tmp_path / "events/member").is_dir()
+
+
+def test_kept_data_on_a_mount_point_is_removed_with_its_link(tmp_path):
+    """The strategy new-directory leaves both."""
+    kept, link = tmp_path / f"etcd/.{RUN}.old", tmp_path / f".{RUN}.old"
+    keep(kept)
+    (kept / "member").mkdir()
+    link.symlink_to(kept)
+    subprocess.run(kept_data.remove(ask(tmp_path), 10).argv, check=True)
+    assert list(tmp_path.rglob("*")) == [tmp_path / "etcd"]
+
+
 @pytest.mark.parametrize(("days", "severities"), [(6, []), (8, ["risk"])])
 def test_kept_data_is_a_risk_after_a_week(tmp_path, days, severities):
     keep(tmp_path / f"etcd/.{RUN}.old", days)
