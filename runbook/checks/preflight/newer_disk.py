@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from runbook.base.background import await_result, run_in_thread
+from runbook.base.text import listed
 from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG, member_configs
 from runbook.checks.preflight.running_cluster import (
@@ -16,9 +17,11 @@ from runbook.checks.preflight.running_cluster import (
     find_serving_members,
     parse_identities,
 )
+from runbook.checks.preflight.running_keys import KEY_LISTING, parse_live_keys
 from runbook.checks.preflight.snapshot_content import ContentCheck, content_in
 from runbook.checks.surveyed import ExaminingCheck
 from runbook.cluster.identity import BY_KUBEADM, setup_of
+from runbook.comparison.stamps import continues, stamps_of
 from runbook.comparison.summary import describe_by_kind, first_names
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member
@@ -53,6 +56,8 @@ class CopySearch:
     found: Comparison = field(default_factory=Comparison)
     has_quorum: bool = False
     failure: str = ""
+    unfinished: Sequence[str] = ()
+    """The hosts on which some place was not searched to its end."""
 
 
 class NewerDisk(ContentCheck, ExaminingCheck[CopySearch], id="NewerDisk"):
@@ -70,8 +75,8 @@ class NewerDisk(ContentCheck, ExaminingCheck[CopySearch], id="NewerDisk"):
         "backup, and so says that you accept the loss."
     )
     guards = "a backup could replace newer data that can still be restored"
-    collectors = (STATUS, RUNNING_CLUSTER, CONFIG)
-    optional_facts = (STATUS.field, RUNNING_CLUSTER.field, CONFIG.field)
+    collectors = (STATUS, RUNNING_CLUSTER, CONFIG, KEY_LISTING)
+    optional_facts = (STATUS.field, RUNNING_CLUSTER.field, CONFIG.field, KEY_LISTING.field)
     """If a member does not say that it has a quorum, its host is searched."""
 
     def applies(self, plan: Plan) -> bool:
@@ -94,8 +99,7 @@ class NewerDisk(ContentCheck, ExaminingCheck[CopySearch], id="NewerDisk"):
             return CopySearch()
         foreign = find_foreign_members(answers, content)
         serving = find_serving_members(answers) - foreign
-        statuses = member_statuses(answers)
-        if any(statuses[node].revision >= content.revision for node in serving) or _was_accepted_while_serving(inputs):
+        if _was_accepted_while_serving(inputs) or _continues_backup(serving, content, answers):
             return CopySearch(has_quorum=True)
         members = [Target(plan, inputs, node) for node in RUNNING_CLUSTER.of(answers) if node.name not in inputs.absent]
         if not members:
@@ -109,8 +113,7 @@ class NewerDisk(ContentCheck, ExaminingCheck[CopySearch], id="NewerDisk"):
         """Block if a copy is newer, and offer each source. Other checks warn of a disk that cannot be read."""
         search = self.examine_result(answers)
         snapshot = plan.as_restore.snapshot
-        other_checks = [check for check in list_choice_checks(snapshot) if check != NEWER_DISK]
-        pinned = keeping_checks(_pin_backup(snapshot), other_checks)
+        pinned = name_source_past(NEWER_DISK, snapshot)
         restorable = [found for found in search.found.better if found.is_restorable]
         if search.has_quorum:
             yield self.ok("", "the cluster has a quorum, so its disks were not read", HAD_QUORUM)
@@ -138,6 +141,9 @@ class NewerDisk(ContentCheck, ExaminingCheck[CopySearch], id="NewerDisk"):
             for found in search.found.better:
                 saw = f"{_describe_better_copy(found, content)}; {found.copy.withheld or 'it could not be read'}"
                 yield self.warns("", saw, "if you trust that copy and need its writes, name it with --snapshot")
+        elif search.unfinished:
+            saw = f"the search on {listed(search.unfinished)} did not finish, so a newer copy may be there"
+            yield self.warns("", saw, "`runbook triage` names the places that could not be searched")
         else:
             yield self.ok("", "no readable copy on the hosts continues the backup with later changes to objects")
 
@@ -173,7 +179,24 @@ def search_hosts(
     all_disks = (*disks, *(directory.disk for directory in set_aside))
     failures = [f"{disk.name}: {disk.read_error}" for disk in all_disks if disk.is_host_silent]
     failures += [f"{host.name}: the search for data directories failed" for host in searched if not host.data.finished]
-    return CopySearch(found, failure="; ".join(dict.fromkeys(failures)))
+    unfinished = [host.name for host in searched if not (host.files.is_complete and host.data.is_complete)]
+    return CopySearch(found, failure="; ".join(dict.fromkeys(failures)), unfinished=unfinished)
+
+
+def _continues_backup(serving: Collection[Node], backup: Content, answers: Answers) -> bool:
+    """Return True if one of these members has the backup's data, or a later state of it.
+
+    Older data reaches the backup's revision too, if it serves long enough. So the keys decide, where a member has
+    listed them. Of the members with the same data, only the first does that.
+    """
+    statuses = member_statuses(answers)
+    ahead = [node for node in serving if statuses[node].revision >= backup.revision]
+    listings = [parse_live_keys(listing.keys) for node, listing in KEY_LISTING.of(answers).items() if node in ahead]
+    served = [live.keys for live in listings if live and live.keys]
+    if not served:
+        return bool(ahead)
+    restored = stamps_of(backup)
+    return any(continues(keys, restored, backup.revision) for keys in served)
 
 
 def _search_questions(node: Node, etcd_user: int, workspaces: Sequence[str]) -> list[Command]:
@@ -248,6 +271,12 @@ def _describe_backup(plan: Plan, content: Content) -> ChosenBackup:
     snapshot = plan.as_restore.snapshot
     file = None if snapshot.node else snapshot.base_copy or snapshot.path
     return ChosenBackup(content, _name_backup(snapshot), file, snapshot.place_of_backups)
+
+
+def name_source_past(check: str, snapshot: Snapshot) -> str:
+    """Return the source with the same data that lifts the refusal of this check, and of no other."""
+    other_checks = [other for other in list_choice_checks(snapshot) if other != check]
+    return keeping_checks(_pin_backup(snapshot), other_checks)
 
 
 def _pin_backup(snapshot: Snapshot) -> str:

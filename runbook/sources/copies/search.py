@@ -90,6 +90,11 @@ class Listing:
                 hits.append(Hit(match["path"], size, modified_at, line.exposed, match["what"]))
         return cls(tuple(hits), mounts.parse_unmounted(result), result.ok)
 
+    @property
+    def is_complete(self) -> bool:
+        """True if every place was searched to its end."""
+        return self.finished and not self.hits_of_kind("slow")
+
     def hits_of_kind(self, *kinds: str) -> list[Hit]:
         """Return the lines that begin with one of these words."""
         return [hit for hit in self.hits if hit.kind in kinds]
@@ -127,7 +132,8 @@ class Listing:
         yield from (mounts.describe_hidden_backups(mount, host) for mount in self.unmounted)
         if links := [f"host://{host}{path}" for path in self.broken_links]:
             yield f"these symbolic links are broken; if backups belong there, mount their disk: {list_first_few(links)}"
-        if (slow := [hit.path for hit in self.hits_of_kind("slow")]) or not self.finished:
+        if not self.is_complete:
+            slow = [hit.path for hit in self.hits_of_kind("slow")]
             where = f" in {list_first_few(slow)}" if slow else ""
             yield f"the search on {host} did not finish{where}, perhaps because a mount hangs: {advice}"
         if deep := [hit.path for hit in self.hits_of_kind("deep")]:

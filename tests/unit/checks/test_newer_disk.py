@@ -7,19 +7,22 @@ import pytest
 
 from runbook.base.errors import NextStep
 from runbook.checks.preflight.newer_disk import CopySearch, NewerDisk
+from runbook.cluster.key_listing import LIST_SCRIPT
 from runbook.guidance.past_checks import add_ways_past_checks
 from runbook.model.earlier_look import EarlierLook
 from runbook.model.finding import OTHER_SOURCES, Severity
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import is_choice_left_open
 from runbook.model.stakes import ServiceLevel
+from runbook.sources.copies.search import SEARCH_SCRIPT
 from tests.support.broken_clusters import no_etcd
 from tests.support.cluster_data import empty_cluster_keys, real_cluster_keys
-from tests.support.healthy_cluster import LIVING, RUN_INPUTS
+from tests.support.healthy_cluster import LIVING, MEMBER, RUN_INPUTS, change_answer, fixed_answer
 from tests.support.running_clusters import choose_latest, find_on_disks, judge_alone, plan_restoring, serve
 
 CHECK = NewerDisk()
 NAMED_BACKUP = "s3://backups/prod/a.db.zst?check=backups-cluster"
+SECRET = next(key for key in real_cluster_keys() if b"/secrets/" in key).decode().removeprefix("/registry/secrets/")
 APPROVED = replace(RUN_INPUTS, content_sha256="a" * 64)
 
 
@@ -27,6 +30,12 @@ APPROVED = replace(RUN_INPUTS, content_sha256="a" * 64)
 def plan(tmp_path, monkeypatch):
     find_on_disks(monkeypatch)
     return choose_latest(plan_restoring(real_cluster_keys(), tmp_path))
+
+
+def list_secret(changed):
+    """Let the cluster have one Secret of the backup, with its last change at this revision."""
+    text = f"plain\nsecrets 1 {changed} {SECRET}\npage {LIVING} {MEMBER} end 1 /registry/z\n"
+    return change_answer(LIST_SCRIPT, fixed_answer(text), on="m1")
 
 
 def judge(plan, *changes, inputs=RUN_INPUTS):
@@ -71,7 +80,23 @@ def test_a_file_that_a_refusal_has_offered_is_still_compared(plan, tmp_path):
 
 def test_nothing_is_searched_if_the_cluster_serves_and_continues_the_backup(plan, monkeypatch):
     find_on_disks(monkeypatch, lambda *_: pytest.fail("the hosts were searched"))
-    assert judge(plan, serve(real_cluster_keys())).severity is Severity.OK
+    assert judge(plan, serve(real_cluster_keys()), list_secret(changed=LIVING)).severity is Severity.OK
+
+
+def test_the_hosts_are_searched_if_older_data_has_served_until_it_passed_the_backups_revision(plan):
+    assert judge(plan, serve(real_cluster_keys()), list_secret(changed=1)).severity is Severity.BLOCKS
+
+
+@pytest.mark.parametrize(
+    ("answer", "severity"),
+    [
+        pytest.param(fixed_answer("place /var/backups\n"), Severity.OK, id="a complete search"),
+        pytest.param(fixed_answer("slow /var/backups\n"), Severity.WARNS, id="a place that took too long"),
+    ],
+)
+def test_a_search_that_did_not_finish_is_no_proof(tmp_path, answer, severity):
+    plan = choose_latest(plan_restoring(real_cluster_keys(), tmp_path))
+    assert judge(plan, serve(empty_cluster_keys()), change_answer(SEARCH_SCRIPT, answer, on="")).severity is severity
 
 
 def test_the_hosts_are_searched_if_the_cluster_serves_older_data_than_the_backup(plan):
