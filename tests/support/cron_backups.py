@@ -29,10 +29,11 @@ def at_revision(revision, keys=None):
     return cluster_data.snapshot_of(keys or cluster_data.real_cluster_keys(), revision)
 
 
-def authority():
-    key, name, now = Ed25519PrivateKey.generate(), x509.Name.from_rfc4514_string("CN=kubernetes"), datetime.now(UTC)
+def authority(key=None, serial=1):
+    key = key or Ed25519PrivateKey.generate()
+    name, now = x509.Name.from_rfc4514_string("CN=kubernetes"), datetime.now(UTC)
     return (
-        x509.CertificateBuilder(name, name, key.public_key(), 1, now, now)
+        x509.CertificateBuilder(name, name, key.public_key(), serial, now, now)
         .sign(key, None)
         .public_bytes(Encoding.PEM)
         .decode()

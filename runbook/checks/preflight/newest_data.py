@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 from runbook.base.text import duration, utc
@@ -10,6 +11,7 @@ from runbook.base.untrusted import parse_digits
 from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.preflight.cluster_in_use import ClusterInUse
 from runbook.checks.preflight.data_loss import find_time_of_data
+from runbook.checks.preflight.newer_disk import name_source_past
 from runbook.checks.preflight.running_cluster import RUNNING_CLUSTER, find_serving_members, parse_identities
 from runbook.checks.preflight.snapshot_content import ContentCheck
 from runbook.checks.scripts import shell
@@ -19,7 +21,7 @@ from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member, is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.chosen_source import BACKUPS_CLUSTER, list_choice_checks
-from runbook.model.finding import Finding, Rank, Severity
+from runbook.model.finding import OTHER_SOURCES, Finding, Rank, Severity
 from runbook.model.ignoring import ignores_any, mark_ignored
 from runbook.model.known_answers import MISSING_FILE
 from runbook.model.plan import Plan
@@ -213,14 +215,15 @@ class BackupsCluster(ContentCheck, id="BackupsCluster"):
         is_judged_by_members = not (has_uids or has_cas)
         why = find_objection(content, plan.members, (), uids) if is_judged_by_uid or is_judged_by_members else ""
         if source.by_date and why:
-            do = (
-                "name one file in spec.snapshot.from: a backup of this cluster, "
-                "or this backup if you really want to restore it"
-            )
-            yield self.blocks("", f"the newest good backup is {name}, but {why}", do)
+            do = "`runbook triage` finds the newest backup of this cluster; name this one only if you really want it"
+            sources = {name_source_past(BACKUPS_CLUSTER, source): "only if you want the data of that other cluster"}
+            refusal = self.blocks("", f"the newest good backup is {name}, but {why}", do)
+            yield replace(refusal, data={OTHER_SOURCES: sources})
         elif has_cas and host_keys.isdisjoint(backup_keys):
             saw = f"{name} and the hosts have different CAs, so that backup seems to be from another cluster"
             yield self.predicts("", saw, "correct spec.snapshot.from, or the hosts in the plan")
+        elif why and is_judged_by_uid:
+            yield self.warns("", f"runbook has chosen {name}, but {why}", "make sure that the plan has the right hosts")
         elif is_judged_by_members and not source.fingerprints:  # another check compares those
             saw = f"runbook cannot confirm that {name} is from this cluster: {UNPROVEN}"
             yield self.warns("", saw, "make sure that no other cluster writes its backups there")

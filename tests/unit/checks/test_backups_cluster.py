@@ -4,13 +4,14 @@ import json
 from dataclasses import replace
 
 import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.newest_data import BackupsCluster, ca_question
 from runbook.cluster.identity import PUBLISHED_CAS_KEY
 from runbook.etcd_files.format import content
 from runbook.etcd_files.format.content import SnapshotMember
-from runbook.model.finding import Severity
+from runbook.model.finding import OTHER_SOURCES, Severity
 from runbook.model.plan import Paths, RunsAs
 from runbook.model.step import Result, RunInputs, Target
 from tests.support.broken_clusters import no_etcd
@@ -19,7 +20,8 @@ from tests.support.cron_backups import authority
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, fixed_answer
 from tests.support.running_clusters import choose_latest, judge_alone, lose_leader, plan_restoring, serve
 
-OURS, THEIRS = authority(), authority()
+OUR_KEY = Ed25519PrivateKey.generate()
+OURS, THEIRS = authority(OUR_KEY), authority()
 
 
 def build_plan_by_date(directory, published_ca):
@@ -102,6 +104,23 @@ def test_either_check_can_say_that_another_ca_is_meant(check, tmp_path):
 def test_ignoring_the_check_does_not_pass_another_uid(tmp_path):
     clone = (serve(real_cluster_keys(OTHER_UID)), lose_leader)
     assert judge(build_plan_by_date(tmp_path, THEIRS), *clone, ignored=["backups-cluster"]) == [Severity.BLOCKS]
+
+
+def test_the_way_past_another_uid_is_still_compared_with_the_hosts_copies(tmp_path):
+    plan = choose_latest(build_plan_by_date(tmp_path, OURS))
+    (finding,) = find(plan, serve(real_cluster_keys(OTHER_UID)), lose_leader)
+    assert list(finding.data[OTHER_SOURCES]) == ["s3://backups/prod/a.db.zst?check=newer-disk"]
+
+
+def test_another_uid_is_a_sign_of_another_cluster_in_runbooks_own_store_too(tmp_path):
+    clone = (serve(real_cluster_keys(OTHER_UID)), lose_leader)
+    assert judge(build_chosen_plan(tmp_path, OURS), *clone) == [Severity.WARNS]
+
+
+def test_a_ca_that_was_renewed_with_its_key_is_the_same(tmp_path):
+    before_renewal = authority(OUR_KEY, serial=2)
+    assert before_renewal != OURS
+    assert judge(build_chosen_plan(tmp_path, before_renewal), no_etcd()) == [Severity.OK]
 
 
 def test_a_ca_that_cannot_be_read_only_warns(tmp_path):
