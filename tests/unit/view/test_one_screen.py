@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.layout import Screen
+from runbook.checks.preflight.newer_disk import CopySearch
 from runbook.checks.preflight.newest_data import LAST_WRITE_SCRIPT
 from runbook.checks.preflight.rollback_requirements import FAULT_SCRIPT
 from runbook.guidance import findings as finding_text
@@ -108,7 +109,7 @@ def index_warnings(found: list[Finding]) -> dict[str, Finding]:
 
 @pytest.mark.slow
 def test_a_dead_cluster_takes_thirty_lines_and_the_other_views_keep_the_rest(monkeypatch) -> None:
-    find_on_disks(monkeypatch, lambda *_: None)
+    find_on_disks(monkeypatch, lambda *_: CopySearch())
     plan = build_plan_from_latest(time.time() - 95)
     found = findings(OLD_ETCD, *DEAD, plan=plan)
     warnings = index_warnings(found)

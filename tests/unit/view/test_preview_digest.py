@@ -22,6 +22,8 @@ from tests.support.step_scripts import HOMES
 
 RUN_INPUTS = RunInputs(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
 
+FROM_FETCHING = ("name", "trouble", "base_copy", "recovery_report", "bundle", "bundled_ca", "by_date", "stamp")
+
 
 def build_full_plan() -> Plan:
     """A plan with a value in every field."""
@@ -47,8 +49,7 @@ def mutate(value: Any) -> Iterator[tuple[str, Any]]:
             if not field.compare:  # where the plan came from, and which keys it leaves out
                 continue
             if isinstance(value, Snapshot):
-                from_fetching = ("name", "trouble", "base_copy", "recovery_report", "bundle", "by_date", "stamp")
-                if field.name in from_fetching:
+                if field.name in FROM_FETCHING:
                     continue
                 typed = {"recovery": Recovery("m1"), "base": value, "literal": replace(value, source="/other")}
                 if field.name in typed:
