@@ -33,7 +33,7 @@ from runbook.view.preview import checked, consent
 from runbook.view.preview.own_steps import format_announcement
 from runbook.view.progress.sentences import describe_findings
 from tests.support.golden import golden
-from tests.support.healthy_cluster import NAMES, PLAN, RUN_INPUTS, change_answer, findings, fixed_answer
+from tests.support.healthy_cluster import NAMES, PLAN, RUN_INPUTS, certificate, change_answer, findings, fixed_answer
 from tests.support.question_cases import CASES
 from tests.support.running_clusters import find_on_disks
 
@@ -74,7 +74,9 @@ def build_plan_from_latest(end: float) -> Plan:
     report.add_note("moment", "restores revision 51: the end of the log", revision=51)
     report.add_note("kept", f"changed in the log: {describe_by_kind(LOGGED_KEYS, MAX_EXAMPLES)}")
     recovery = Recovery(base=f"{STORE}?latest=verified", from_store=True)
-    source = replace(PLAN.snapshot, source=f"{STORE}?latest", recovery=recovery, recovery_report=report)
+    source = replace(
+        PLAN.snapshot, source=f"{STORE}?latest", recovery=recovery, recovery_report=report, bundled_ca=certificate()
+    )
     return replace(
         PLAN, snapshot=source, steps=STEPS, notify=(Webhook(SecretFrom("NO_SUCH_WEBHOOK")),), file=Path("restore.yaml")
     )
