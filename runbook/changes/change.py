@@ -54,7 +54,3 @@ class Change:
             else:
                 effects[write.key] = UPDATED if earlier == DELETED else earlier or _EFFECTS[write.verb]
         return effects
-
-    def is_at_time_of(self, other: Change) -> bool:
-        """Return True if no more than a pause lies between the two changes."""
-        return self.began_at <= other.ended_at + PAUSE_SECONDS and other.began_at <= self.ended_at + PAUSE_SECONDS

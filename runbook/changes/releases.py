@@ -7,7 +7,6 @@ all records. Source: pkg/action and pkg/storage of Helm 3 and 4.
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -16,8 +15,8 @@ from runbook.changes.evidence import INSTANCE_LABEL, Evidence
 from runbook.etcd_files.format.object_names import namespace_of
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent
 from runbook.model.deployment_tools import HELM, find_tool
+from runbook.undelete.helm import parse_record_key
 
-_RECORD = re.compile(rb"/registry/(?:secrets|configmaps)/([^/]+)/sh\.helm\.release\.v1\.([^/]+)\.v([0-9]{1,9})")
 _FINAL_STATUSES = ("deployed", "failed", "uninstalled")
 
 
@@ -31,10 +30,8 @@ class Record(NamedTuple):
 
 def parse_record(key: bytes) -> Record | None:
     """Return the release and the version whose record has this key; None for any other key."""
-    match = _RECORD.fullmatch(key)
-    if not match:
-        return None
-    return Record(match[1].decode(errors="replace"), match[2].decode(errors="replace"), int(match[3]))
+    parsed = parse_record_key(key)
+    return Record(*parsed[0], parsed[1]) if parsed else None
 
 
 @dataclass

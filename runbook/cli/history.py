@@ -9,14 +9,16 @@ from pathlib import Path
 
 import click
 
-from runbook.base.errors import Refused
+from runbook.base.errors import Refused, RepeatCommand
 from runbook.base.layout import Screen
+from runbook.changes.change import Change
+from runbook.changes.choice import suggest_change
 from runbook.changes.log import Restore
 from runbook.cli.error_advice import add_advice
 from runbook.cli.login_options import with_host_options
 from runbook.cli.options import OUTPUT, namespace_option, parse_since
 from runbook.discovery.init import InitRequest, make_plan, parse_login
-from runbook.model.login_options import LoginOptions, as_options, host_options
+from runbook.model.login_options import LoginOptions
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import RestorePlan
 from runbook.operate.forks.earlier_logs import LogSearch
@@ -27,6 +29,7 @@ from runbook.view.history_search import ChangeFilter, ChangeSearch
 
 HINT = """Times are in UTC, and can be some seconds early. ~ marks an estimated revision.
 To restore the whole cluster instead, add ?until=REVISION to spec.snapshot.from, with the change's number minus 1."""
+REVERT_HINT = "`runbook revert --change NUMBER` undoes a change without an outage."
 
 
 @click.command(epilog="Example: runbook history plan.yaml --deleted --since 2h")
@@ -68,7 +71,8 @@ def history(
     """List who has changed what, oldest first. This reads a member's write-ahead log, and works even if etcd is down.
 
     A change is what one tool has written at about one time, such as a Helm upgrade or a `kubectl apply`. Its number is
-    its first revision. Status updates and the work of Kubernetes' controllers are left out.
+    its first revision, and `runbook revert --change NUMBER` undoes it. Status updates and the work of Kubernetes'
+    controllers are left out.
 
     The contents of objects are never shown, and nothing is changed on any host. Changes from before the member's log
     come from a run's old data, or from the shipped log in the plan's store.
@@ -83,9 +87,8 @@ def history(
     else:
         generated = make_plan(InitRequest(hosts, parse_login(login_options)))
         loaded_plan, _ = planfile.read(generated.text.encode(), Path("plan.yaml"))
-    revert_options = _list_revert_options(plan, hosts, login_options, selection.namespace)
     try:
-        _print_changes(loaded_plan.as_restore, selection, revert_options, output)
+        _print_changes(loaded_plan.as_restore, selection, plan, output)
     except Refused as error:
         add_advice(error, "runbook history --help")
         raise
@@ -98,33 +101,38 @@ def _parse_object_option(name: str, namespace: str) -> ObjectName | None:
         raise click.UsageError(f"--object {name!r} {error}") from None
 
 
-def _list_revert_options(plan: Path | None, hosts: Sequence[str], login: LoginOptions, namespace: str) -> list[str]:
-    """Return the options that give `runbook revert` the cluster and the namespace of this command."""
-    words = ["--plan", str(plan)] if plan else host_options(hosts)
-    login_values = {} if plan else as_options(login.as_plan_values())
-    for option, value in {**login_values, "-n": namespace}.items():
-        if value:
-            words += [option, value]
-    return words
-
-
-def _print_changes(plan: RestorePlan, selection: ChangeFilter, revert_options: Sequence[str], output: str) -> None:
+def _print_changes(plan: RestorePlan, selection: ChangeFilter, plan_file: Path | None, output: str) -> None:
     with contextlib.ExitStack() as stack:
         log_search = LogSearch(plan, selection.since, stack)
         logs = log_search.open_logs()
         search = ChangeSearch(selection)
+        hints = [HINT]
         if output == "json":
             rows = _require_possible_name(view.list_writes(logs, search), search, selection)
             lines = view.format_json(log_search.member, rows, search, logs, log_search.problems)
         elif selection.everything or selection.name:
             rows = _require_possible_name(view.list_writes(logs, search), search, selection)
             lines = view.format_writes(rows, search)
+            hints.insert(0, REVERT_HINT)
         else:
-            lines = format_changes(list_changes(logs, search), search)
+            found = list_changes(logs, search)
+            command = _format_revert_command(found.changes, plan_file, selection.namespace)
+            lines = itertools.chain(format_changes(found, search), command)
         for line in lines:
             click.echo(line)
-        remarks = " ".join([*view.describe_reach(logs, selection.since), *log_search.problems, HINT])
+        remarks = " ".join([*view.describe_reach(logs, selection.since), *log_search.problems, *hints])
         click.echo("\n".join([*Screen.current().wrap(remarks), *view.describe_earlier_sources(logs)]), err=True)
+
+
+def _format_revert_command(changes: Sequence[Change], plan_file: Path | None, namespace: str) -> list[str]:
+    """Return the command that undoes one of the changes. It keeps the typed hosts and logins."""
+    change = suggest_change(changes)
+    if not change:
+        return []
+    options = {"--plan": plan_file, "-n": namespace, "--change": str(change.number)}
+    command = RepeatCommand.with_verb("revert", options)
+    heading = f"To undo a change without an outage, give its number. For {change.number}, type:"
+    return [*Screen.current().wrap(heading), *Screen.current().commands([command])]
 
 
 def _require_possible_name(

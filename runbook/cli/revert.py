@@ -49,12 +49,18 @@ def _parse_moment(_context: click.Context, option: click.Parameter, text: str | 
         raise click.BadParameter(f"{text!r} {error}") from None
 
 
-@click.command(
-    epilog="Example: runbook revert --plan restore.yaml --to 2026-04-09T14:05:00Z --through 2026-04-09T14:07:00Z"
-)
+@click.command(epilog="Example: runbook revert --plan restore.yaml --change 5188")
 @click.argument("names", nargs=-1, metavar="[OBJECT]...")
 @namespace_option(
     "The namespace of the objects that you name. If you name none, this selects the namespace and all objects in it."
+)
+@click.option(
+    "--change",
+    "changes",
+    type=click.IntRange(min=1),
+    multiple=True,
+    metavar="NUMBER",
+    help="Undo the writes of this change, and no others. `runbook history` lists the changes. You can give several.",
 )
 @click.option(
     "--to",
@@ -96,6 +102,7 @@ def _parse_moment(_context: click.Context, option: click.Parameter, text: str | 
 def revert(
     names: tuple[str, ...],
     namespace: str,
+    changes: tuple[int, ...],
     to: str,
     through: str,
     run_id: str | None,
@@ -118,12 +125,15 @@ def revert(
     waits until the workloads have recovered. It deletes nothing but a StatefulSet's stuck pods. It lists the objects
     that are new, with a command that deletes those without data.
 
-    With --through, an object is a conflict if one of the mistake's fields has changed again. It is left alone, and the
-    command ends with 7. Without --through, every difference is reverted, so you must give OBJECT or -n.
+    With --change or --through, an object is a conflict if one of the mistake's fields has changed again. It is left
+    alone, and the command ends with 7. Otherwise, every difference is reverted, so you must give OBJECT or -n.
 
     OBJECT is namespace/NAME, crd/NAME, KIND/NAMESPACE/NAME, KIND/NAME with -n, or a whole KIND.
     """
-    _require_fitting_options(to, through, run_id, snapshot, has_objects=bool(names or namespace))
+    if not changes:
+        _require_fitting_options(to, through, run_id, snapshot, has_objects=bool(names or namespace))
+    elif to or through or run_id is not None:
+        raise click.UsageError("--change says which writes to undo, so remove --to, --through and --run")
     if not (plan or hosts):
         raise missing_host_error("If you have a restore plan, give it as --plan FILE.")
     template = Revert(
@@ -148,10 +158,17 @@ def revert(
         backups = request.origin.plan.snapshot if request.origin else None
         gaps = describe_missed_backups(draft.hosts)
         search = RevertSearch(entries, reversion.read_plan, backups, draft.hosts, gaps, sys.stderr)
-        sources = search.list_for_run(run_id) if run_id else search.list_for_moment(to, draft.typed_source)
+        if changes:
+            listing = RepeatCommand.with_verb(
+                "history", {"PLAN": plan, "--host": None} if plan else {}, "lists the changes"
+            )
+            search, found = search.for_changes(set(changes), listing)
+            sources = search.list_for_changes(found, draft.typed_source)
+        else:
+            sources = search.list_for_run(run_id) if run_id else search.list_for_moment(to, draft.typed_source)
         use = bind(reversion.write, out, force, output) if out else bind(reversion.run, yes, output)
         try:
-            search.try_each(sources, use, reversion.suggest_source(has_moment=bool(to)))
+            search.try_each(sources, use, reversion.suggest_source(has_moment=bool(to or changes)))
         except NotFound as error:
             nearest = object_plans.suggest_nearest_name(error, entries)
             error.next = (nearest or RepeatCommand.changing({}, "after correcting the name"),)
@@ -164,7 +181,7 @@ def _require_fitting_options(to: str, through: str, run_id: str | None, snapshot
             "--run takes the state from the data that the restore has replaced, so remove --to and --snapshot"
         )
     if not (to or run_id or snapshot):
-        raise click.UsageError("give the state to go back to: --to MOMENT, --snapshot URL, or --run RUN")
+        raise click.UsageError("give what to undo: --change NUMBER, --to MOMENT, --snapshot URL, or --run RUN")
     if run_id and not has_objects:
         raise click.UsageError("--run needs the objects to bring back: give OBJECT or -n NAMESPACE")
     if not (through or has_objects):
@@ -229,7 +246,5 @@ class _Reversion:
     def suggest_source(self, *, has_moment: bool) -> NextStep:
         """Return the next step if no source has the state. It keeps the moments, so that it selects no more."""
         if has_moment and not self.request.snapshot:
-            return RepeatCommand.changing(
-                {"--snapshot": "URL"}, "replace URL with a backup from before the moment in --to"
-            )
+            return RepeatCommand.changing({"--snapshot": "URL"}, "replace URL with a backup from before the mistake")
         return RepeatCommand.changing({}, "after correcting the moments or the source")

@@ -7,6 +7,7 @@ copy them. Unless a client names its manager, the API server takes the first wor
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 
 HELM = "helm"
 KUBERNETES_MANAGERS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet")
@@ -27,6 +28,7 @@ _MANAGERS = {
 _PATTERNS = {tool: re.compile(rf"({names})(\.exe)?", re.IGNORECASE) for tool, names in _MANAGERS.items()}
 
 
+@lru_cache(maxsize=1024)
 def find_tool(manager: str) -> str:
     """Return the name of the deployment tool that writes as this field manager; "" if it is no known tool."""
     return next((tool for tool, pattern in _PATTERNS.items() if pattern.fullmatch(manager)), "")

@@ -16,6 +16,7 @@ from runbook.model.plan_keys import derived_from, key
 from runbook.model.recovery_url import is_before, parse_recovery
 from runbook.model.repair import EnclosingPlan, Repair
 from runbook.model.repair_order import fenced_nodes, nodes_discarding_writes
+from runbook.model.revision_list import RevisionList
 from runbook.model.services import API_AND_CONTROLLERS, COMPONENTS, CONTROLLERS, ETCD
 
 NOSPACE, CORRUPT = "NOSPACE", "CORRUPT"
@@ -320,14 +321,23 @@ class Revert(Undelete):
     """The end of the mistake, as a revision or a time; "" to revert every difference."""
     restored: str = ""
     """The data that a restore has put in place, if the source is the data that the restore has replaced."""
+    revisions: str = ""
+    """The writes to undo, as a :class:`RevisionList`; "" for all writes up to ``through``."""
+    unattributed: tuple[str, ...] = ()
+    """The changes at the same time whose writers are unknown, each as `NUMBER: WHAT`. They are only named."""
 
-    verb, options = "revert", (*Undelete.options, "through", "restored")
+    verb, options = "revert", (*Undelete.options, "through", "restored", "revisions", "unattributed")
     noun = "revert"
     question = "Revert these objects?"
     remains_after_undo = "changes that somebody has made since the revert stay"
 
     def __str__(self) -> str:
         return "revert all that the mistake has changed" if self.selects_everything else f"revert {self.target}"
+
+    @property
+    def mistake(self) -> str:
+        """What limits the writes that are undone; "" if every difference is reverted."""
+        return self.revisions or self.through
 
     @property
     def selects_everything(self) -> bool:
@@ -362,15 +372,26 @@ class Revert(Undelete):
             and is_before(self.through, recovery.until)
         ):
             return f"`through` is {self.through}, which is before the state in `from`, {recovery.until}"
+        return self._find_fault_in_revisions(recovery.until if recovery else "") if self.revisions else None
+
+    def _find_fault_in_revisions(self, until: str) -> str | None:
+        revisions = RevisionList.parse(self.revisions)
+        if self.restored:
+            return "`revisions` cannot be combined with `restored`"
+        if (until, self.through) != (str(revisions.first - 1), str(revisions.last)):
+            return f"these `revisions` need until={revisions.first - 1} in `from`, and {revisions.last} as `through`"
         return None
 
     def why_misplaced(self, earlier: Sequence[Repair]) -> str | None:
         others = (other for other in earlier if isinstance(other, Revert))
         if any(
-            (other.source, other.through, other.restored) != (self.source, self.through, self.restored)
+            (other.source, other.mistake, other.restored) != (self.source, self.mistake, self.restored)
             for other in others
         ):
-            return "found another `from`, `through` or `restored` than in the entry before; write a plan for each"
+            return (
+                "found another `from`, `through`, `revisions` or `restored` than in the entry before; "
+                "write a plan for each"
+            )
         return super().why_misplaced(earlier)
 
 
@@ -491,6 +512,7 @@ FORMS: Forms = {
     ),
     Revert: Form(
         f"{_COMMON_FIELDS} source encryption_config store_endpoint store_region partial via through restored",
+        when_set="revisions unattributed",
         left_out="identity_file",
     ),
     RevertManifests: Form(f"{_COMMON_FIELDS} source components data_dir sha256"),

@@ -19,6 +19,7 @@ from runbook.model.durations import parse_age, parse_duration
 from runbook.model.network_address import parse_ip_address
 from runbook.model.object_name import OBJECT_NAME_FORMS, parse_object, rbac_path, secret_path
 from runbook.model.recovery_url import normalize_moment
+from runbook.model.revision_list import RevisionList
 from runbook.model.times import parse_time
 from runbook.planfile.characters import (
     TextCheck,
@@ -62,6 +63,19 @@ def _check_moment(text: str) -> str | None:
     except ValueError as error:
         return str(error)
     return None
+
+
+def _check_revisions(text: str) -> str | None:
+    try:
+        RevisionList.parse(text)
+    except ValueError as error:
+        return str(error)
+    return None
+
+
+def _check_numbered_change(text: str) -> str | None:
+    is_valid = re.match(r"[0-9]+: ", text) and text.isprintable()
+    return None if is_valid else "is not the number of a change with one line of text"
 
 
 def check_plan_name(text: str) -> str | None:
@@ -305,6 +319,8 @@ FORMATS: dict[str, Format] = {
     ),
     "deleted-object": Format(OBJECT_NAME_FORMS, _check_deleted_object),
     "moment-or-empty": Format('a revision or a time; "" for none', or_empty(_check_moment)),
+    "revisions-or-empty": Format('revisions and ranges, such as 7-9,12; "" for none', or_empty(_check_revisions)),
+    "numbered-change": Format("NUMBER: WHAT", _check_numbered_change),
     "source-or-empty": Format('a file, or a URL as in spec.snapshot.from; "" for none', or_empty(check_snapshot_url)),
     "endpoint-or-empty": Format('https://HOST:PORT or http://HOST:PORT; "" for none', or_empty(check_endpoint_url)),
     "region-or-empty": Format('letters, digits and -; "" for none', or_empty(build_word_check(r"A-Za-z0-9\-", 63))),

@@ -45,13 +45,19 @@ class RecordError(Exception):
     """A record is not in Helm's format."""
 
 
-def release_of_record(key: bytes) -> Release | None:
-    """Return the release whose record has this key; None for any other key."""
+def parse_record_key(key: bytes) -> tuple[Release, int] | None:
+    """Return the release and the revision whose record has this key; None for any other key."""
     if b"/sh.helm.release.v1." not in key:
         return None
     kind, namespace, name = parts_of(key)
     match = _RECORD_NAME.fullmatch(name)
-    return Release(namespace, match[1]) if match and kind in _RECORD_KINDS else None
+    return (Release(namespace, match[1]), int(match[2])) if match and kind in _RECORD_KINDS else None
+
+
+def release_of_record(key: bytes) -> Release | None:
+    """Return the release whose record has this key; None for any other key."""
+    parsed = parse_record_key(key)
+    return parsed[0] if parsed else None
 
 
 def release_of_object(body: Json) -> Release | None:

@@ -32,6 +32,7 @@ class RevertCopy:
     states: Mapping[str, Deletion] = field(repr=False)
     targets: Sequence[str] = ()
     through: str = ""
+    """The end of the mistake, or the list of its revisions."""
     keys: Collection[bytes] = field(default=(), repr=False)
     """The objects that can be selected. The states also have what is needed to create them."""
     ended_jobs: Collection[bytes] = ()

@@ -13,7 +13,7 @@ from runbook.changes.change import CREATED, DELETED, UPDATED, WRITTEN, Change
 from runbook.changes.grouping import group_changes
 from runbook.changes.log import ChangeLog, Restore
 from runbook.changes.releases import parse_record
-from runbook.etcd_files.format.object_names import is_in_namespace, kind_of, namespace_of, parts_of
+from runbook.etcd_files.format.object_names import is_in_namespace, kind_of, name_of, namespace_of, parts_of
 from runbook.etcd_files.wal.writes import printable_key
 from runbook.members.recovery.history import LogEvent
 from runbook.members.recovery.moment import rfc3339
@@ -94,6 +94,12 @@ def describe_author(change: Change) -> str:
     return clipped(printable(f"{manager} ({change.subject})" if change.subject else manager), _MAX_CELL_LENGTH)
 
 
+def describe_change(change: Change) -> str:
+    """Return what a change has done, with the whole names of its first objects."""
+    effects = change.list_effects()
+    return f"{_count_effects(effects)}: {list_first_few([printable_key(name_of(key)) for key in effects])}"
+
+
 def _format_table(changes: Sequence[Change], namespace: bytes, width: int) -> list[str]:
     today = time.time() // _SECONDS_PER_DAY
     is_all_today = all(change.began_at // _SECONDS_PER_DAY == today for change in changes)
@@ -146,8 +152,7 @@ def _describe_effects(change: Change, effects: Mapping[bytes, str], room: int | 
     first = change.writes[0]
     if first.end:
         return f"all keys deleted from {printable_key(first.key)} up to {printable_key(first.end)}"
-    counts = Counter(effects.values())
-    summary = listed(f"{counts[effect]} {effect}" for effect in (UPDATED, WRITTEN, CREATED, DELETED) if counts[effect])
+    summary = _count_effects(effects)
     keys = sorted(effects, key=lambda key: (effects[key] != DELETED, effects[key] == CREATED))
     names = [_name_without_namespace(key) for key in keys[:_MAX_NAMES]]
     for count in range(len(names), 1, -1):
@@ -155,6 +160,11 @@ def _describe_effects(change: Change, effects: Mapping[bytes, str], room: int | 
         if room is None or len(text) <= room:
             return text
     return f"{summary}: {listed([*names[:1], '…'] if len(keys) > 1 else names)}"
+
+
+def _count_effects(effects: Mapping[bytes, str]) -> str:
+    counts = Counter(effects.values())
+    return listed(f"{counts[effect]} {effect}" for effect in (UPDATED, WRITTEN, CREATED, DELETED) if counts[effect])
 
 
 def _name_without_namespace(key: bytes) -> str:

@@ -82,8 +82,16 @@ def _find_values[T](data: bytes, wanted: int, kind: type[T]) -> Iterator[T]:
 
 def _nested_message(data: bytes, *path: int) -> bytes:
     """Return a nested message, given the field numbers that lead to it."""
-    for wanted in path:
-        data = next(filter(None, _find_values(data, wanted, bytes)), b"")
+    try:
+        for wanted in path:
+            for number, value in fields(data, cut=True):
+                if number == wanted and value and isinstance(value, bytes):
+                    data = value
+                    break
+            else:
+                return b""
+    except IndexError, ValueError:
+        return b""
     return data
 
 

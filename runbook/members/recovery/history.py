@@ -248,6 +248,9 @@ class _Tracker:
         self.alarms: set[tuple[int, int]] = set()
         self.compared: dict[bytes, tuple[int, int]] = {}
         """Target and operand of the current request's comparisons, by key."""
+        self._last_key: bytes | None = None
+        self._last_state = _UNKNOWN_KEY
+        """A request compares a key and then writes it, so it needs the same row twice."""
 
     def hint(self, write: int, guesses: int, revision: int) -> None:
         self.db.execute("REPLACE INTO hints VALUES (?, ?, ?)", (write, guesses, min(revision, _HIGHEST) - write))
@@ -274,8 +277,11 @@ class _Tracker:
             self.writes += any(wrote)
 
     def _look_up_key(self, key: bytes) -> _KeyState:
-        row = self.db.execute("SELECT alive, seen, write, guesses, entry FROM keys WHERE key = ?", (key,)).fetchone()
-        return _KeyState(*row) if row else _UNKNOWN_KEY
+        if key != self._last_key:
+            query = "SELECT alive, seen, write, guesses, entry FROM keys WHERE key = ?"
+            row = self.db.execute(query, (key,)).fetchone()
+            self._last_key, self._last_state = key, _KeyState(*row) if row else _UNKNOWN_KEY
+        return self._last_state
 
     def _holds(self, compare: pb.Message) -> bool:
         key, target = compare.get(pb.COMPARED_KEY, b""), compare.get(pb.TARGET, 0)
@@ -342,3 +348,4 @@ class _Tracker:
         seen = max(known.seen, self.compared.get(key, (0, 0))[1])
         row = (key, alive, seen, write, self.guesses, str(lease) if lease else None, self.entry if alive else 0)
         self.db.execute("REPLACE INTO keys VALUES (?, ?, ?, ?, ?, ?, ?)", row)
+        self._last_key = None

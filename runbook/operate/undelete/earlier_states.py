@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 
@@ -20,10 +20,12 @@ from runbook.etcd_files.objects.lookup import resolve_names
 from runbook.members.recovery.rebuild import refusing_damage
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.recovery_url import MEMBERS_URL, parse_recovery, with_until
+from runbook.model.revision_list import RevisionList
 from runbook.model.times import parse_time
 from runbook.operate.undelete.deletion_sources import OWN_HISTORY, DeletionSources
 from runbook.operate.undelete.saved_reverts import RecordingReader, SavedReverts, build_copy
 from runbook.undelete import cluster_objects, managers, migrations, note_ids, parcel, revert_packing, selection
+from runbook.undelete.change_states import describe_unattributed_changes, read_change
 from runbook.undelete.deletion_advice import describe_new_objects
 from runbook.undelete.history import DeletionHistory
 from runbook.undelete.item import list_briefly
@@ -64,12 +66,12 @@ class RevertReader:
             if named_copy := KeptCopy.from_source(self._entry.source):
                 return self._select_from_copy(named_copy, self._read_copy(named_copy))
             try:
-                states, notes = self._open_states()
+                states, notes = self._open_change() if self._entry.revisions else self._open_states()
             except NoSuchState:
                 if found := next(self._saved.find(), None):
                     return self._select_from_copy(*found)
                 raise
-            return self._select(states, notes, self._entry.through)
+            return self._select(states, notes, self._entry.mistake)
 
     def _select(self, states: States, notes: list[ParcelNote], through: str, *, is_whole: bool = True) -> bytes:
         """Return the parcel, and save it. Unless ``is_whole`` is set, the states may lack objects of the entries."""
@@ -87,7 +89,7 @@ class RevertReader:
         copy = self._saved.choose_file(saved)
         notes[0].copies.append(str(copy.path))
         saved.parcel = parcel.with_notes(
-            packed, [*notes, *self._describe_unattributed(reversal), *self._describe_unseen(reversal, states)]
+            packed, [*notes, *self._describe_left_out(reversal), *self._describe_unseen(reversal, states)]
         )
         if self._save_copies and self._saved.secret:
             self._saved.write(copy, saved, self._sources.stream)
@@ -100,7 +102,7 @@ class RevertReader:
         saw = f"the earlier state is from the copy that a command has saved at {utc(copy.saved_at)}"
         if not saved.notes and migrations.selects_whole_parcel(names, saved):
             return parcel.with_notes(saved.parcel, [ParcelNote("kept", saw)])
-        if saved.notes and entry.through not in ("", saved.through):
+        if saved.notes and entry.mistake not in ("", saved.through):
             message = f"{copy.path} does not have the state at {entry.through}, so leave --through out"
             raise Refused(message, reference="undelete-copy")
 
@@ -145,11 +147,8 @@ class RevertReader:
             expected = self._open_end_of_mistake(now)
             self._require_order(wanted.index.revision, expected.index.revision)
             description += f"; only what changed up to revision {expected.index.revision}"
-        used = [state for state in (wanted, expected, unwanted) if state and state.history is not own_history]
-        for state in used:
-            self._require_same_cluster(state, now)
         notes = [ParcelNote(note_ids.SOURCE, f"the objects as of {description}", names=[entry.target])]
-        notes += [ParcelNote(**note) for state in used for note in self._sources.notes_for(state.history)]
+        notes += self._check_sources((wanted, expected, unwanted), now)
         if entry.restored and not entry.through:
             saw = "if the restore has undone a mistake, the replaced data still has it, so it comes back as well"
             do = "if the mistake concerned these objects, decline, and add --through with the end of the mistake"
@@ -167,7 +166,43 @@ class RevertReader:
             was_created_again=lambda key: _was_created_again(key, own_history, expected.index),
             lineage=find_lineage(wanted.index, expected.index) if entry.restored else None,
         )
-        return states, list({note.saw: note for note in notes}.values())
+        return states, notes
+
+    def _open_change(self) -> tuple[States, list[ParcelNote]]:
+        """Return the states for the entry's revisions. Only the objects that those have written can be selected."""
+        entry = self._entry
+        own_history = self._sources.open_history(MEMBERS_URL, entry)
+        now = _State(own_history, own_history.index(0), OWN_HISTORY)
+        used: list[_State] = []
+
+        def open_at(revision: int) -> tuple[DeletionHistory, Index]:
+            used.append(self._open_state(with_until(entry.source, str(revision)), own_history))
+            return used[-1].history, used[-1].index
+
+        revisions = RevisionList.parse(entry.revisions)
+        change = read_change(revisions, open_at)
+        source = OWN_HISTORY if used[0].history is own_history else entry.source
+        saw = f"the objects as of revision {revisions.first - 1}, from {source}; only the writes of the chosen change"
+        notes = [ParcelNote(note_ids.SOURCE, saw, names=[entry.target]), *self._check_sources(used, now)]
+        states = States(
+            change.before,
+            change.after,
+            now.index,
+            has_job_ended=lambda key: any(state.history.has_job_ended(key) for state in (now, *used)),
+            was_created_again=lambda key: _was_created_again(
+                key, own_history, change.after, change.last_writes.get(key, 0)
+            ),
+            within=change.last_writes,
+        )
+        return states, notes
+
+    def _check_sources(self, states: Iterable[_State | None], now: _State) -> list[ParcelNote]:
+        """Return the doubts about the sources of these states. Raises Refused if one is of another cluster."""
+        used = [state for state in states if state and state.history is not now.history]
+        for state in used:
+            self._require_same_cluster(state, now)
+        notes = (ParcelNote(**note) for state in used for note in self._sources.notes_for(state.history))
+        return list({note.saw: note for note in notes}.values())
 
     def _open_state(self, source: str, own_history: DeletionHistory, *, rounds_up: bool = False) -> _State:
         """Return the data of a source. A moment of etcd's own history needs no second copy of the members' data."""
@@ -238,7 +273,7 @@ class RevertReader:
             error.message += f"; {note.saw}"
             if note.command:
                 error.next = (NextStep(note.command, note.do),)
-        for note in self._describe_unattributed(reversal):
+        for note in self._describe_left_out(reversal):
             error.message += f"; {note.saw}"
         raise error
 
@@ -253,6 +288,12 @@ class RevertReader:
                 f"created these again and then revoked them: {list_briefly(bindings)}"
             )
             yield ParcelNote("unseen-writes", saw, "check that this access is still wanted", bindings)
+
+    def _describe_left_out(self, reversal: Reversal) -> Iterator[ParcelNote]:
+        """Yield the notes about what may belong to the mistake, although nothing shows that."""
+        yield from self._describe_unattributed(reversal)
+        if self._entry.unattributed:
+            yield describe_unattributed_changes(self._entry.unattributed)
 
     def _describe_unattributed(self, reversal: Reversal) -> Iterator[ParcelNote]:
         """Yield the note that counts the custom resources which are left out, if there are any."""
@@ -281,9 +322,12 @@ class RevertReader:
         return saved
 
 
-def _was_created_again(key: bytes, history: DeletionHistory, expected: Index) -> bool:
-    """Return True if somebody has created an object since the mistake. A run that was rolled back does not count."""
-    for value in history.list_creations_after(key, expected.revision, exists=key in expected.live):
+def _was_created_again(key: bytes, history: DeletionHistory, expected: Index, revision: int = 0) -> bool:
+    """Return True if somebody has created an object since the mistake. A run that was rolled back does not count.
+
+    ``revision`` is the mistake's last write of this object, if that is known.
+    """
+    for value in history.list_creations_after(key, revision or expected.revision, exists=key in expected.live):
         with contextlib.suppress(Refused):
             if managers.is_pending(decode(value).body):
                 continue

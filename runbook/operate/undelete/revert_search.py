@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TextIO
@@ -11,10 +11,13 @@ from runbook.base.background import run_in_thread
 from runbook.base.errors import NextStep, NoSuchState
 from runbook.base.text import visible
 from runbook.model.plan import Plan, Snapshot
+from runbook.model.recovery_url import with_until
 from runbook.model.repairs import Revert
 from runbook.operate.undelete import backup_search, revert_sources
+from runbook.operate.undelete.change_search import FoundChanges, find_changes
 from runbook.operate.undelete.revert_sources import RevertSource
 from runbook.survey.facts import HostFacts
+from runbook.view.progress import waiting
 
 _NEEDS_BACKUP = (
     "etcd keeps its old revisions for five to ten minutes. For an earlier moment, runbook needs a backup from before "
@@ -48,6 +51,20 @@ class RevertSearch:
         if source := run_in_thread(search).result():
             yield RevertSource(source)
 
+    def for_changes(self, numbers: Collection[int], listing: NextStep) -> tuple[RevertSearch, FoundChanges]:
+        """Return the search for the writes of ``--change``. ``listing`` lists the changes. Raises Refused."""
+        with waiting.showing_activity(self.stream, "reading etcd's log"):
+            search = partial(find_changes, numbers, self.entries, self._hosts_plan, self.backups, listing)
+            found = run_in_thread(search).result()
+        return replace(self, entries=found.entries), found
+
+    def list_for_changes(self, found: FoundChanges, named_source: str) -> Iterator[RevertSource]:
+        """Return the sources for ``--change``. After a restore, the members may have other writes at its revisions."""
+        if named_source or not found.earlier_log:
+            return self.list_for_moment(found.to, named_source)
+        _members, *stored = revert_sources.list_for_moment(found.to, "", self.backups)
+        return iter([RevertSource(with_until(found.earlier_log, found.to)), *stored])
+
     def list_for_run(self, run_id: str) -> Iterator[RevertSource]:
         """Return the sources for ``--run``. Raises Refused."""
         search = partial(revert_sources.list_for_run, run_id, self._hosts_plan, self.backups)
@@ -77,7 +94,9 @@ class RevertSearch:
 
     @property
     def _hosts_plan(self) -> Plan:
-        return self.read_plan(self._entries_for(revert_sources.PRESENT))
+        """A plan that only names the hosts. The entries may not be valid before their changes are found."""
+        entry = replace(self._entries_for(revert_sources.PRESENT)[0], target="namespace/default")
+        return self.read_plan([entry])
 
     def _entries_for(self, source: RevertSource) -> list[Revert]:
         return [replace(entry, source=source.earlier, restored=source.restored) for entry in self.entries]

@@ -81,7 +81,7 @@ class SavedReverts:
             if not (saved := copy.open_revert(self.secret)):
                 continue
             is_selected: Callable[..., bool] = saved.covers
-            if saved.through != entry.through:
+            if saved.through != entry.mistake:
                 if entry.through or entry.restored:
                     continue
                 is_selected = saved.has_object  # the copy lacks the objects that changed only after the mistake
@@ -113,6 +113,6 @@ class SavedReverts:
     def _hash_of_source(self) -> str:
         """A hash of all that says which states are compared, except the end of the mistake."""
         entry = self.entries[0]
-        shared = {field.name for field in fields(Undelete)} | {"through"}
+        shared = {field.name for field in fields(Undelete)} | {"through", "revisions", "unattributed"}
         own = [getattr(entry, field.name) for field in fields(Revert) if field.name not in shared]
         return hashlib.sha256(repr([entry.source, *filter(None, own)]).encode()).hexdigest()[:8]

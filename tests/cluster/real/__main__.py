@@ -20,6 +20,7 @@ FILES = (
     "team.py",
     "undelete_seeds.py",
     "revert.py",
+    "overlapping_changes.py",
     "helm.py",
     "bad_release.py",
     "gitops.py",

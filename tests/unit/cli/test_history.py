@@ -173,3 +173,9 @@ def test_an_hour_with_ten_deployments_fits_on_one_screen(log: MadeLog, monkeypat
     assert sum("helm (team-" in line for line in lines) == 10
     assert Screen(80, 24).count_rows(lines) <= Screen(80, 24).visible_rows
     golden("\n".join(lines))
+
+
+@pytest.mark.parametrize("other", ["--to=5", "--through=5", "--run=prod"])
+def test_a_change_cannot_be_combined_with_another_selection(other: str) -> None:
+    done = invoke("revert", "--plan", str(PLAN), "--change=7", other)
+    assert done.exit_code == 2, done.output
