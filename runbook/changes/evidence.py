@@ -16,6 +16,7 @@ from runbook.etcd_files.format.object_names import kind_of, parts_of
 from runbook.etcd_files.objects.controlled import is_made_by
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent
 from runbook.model.deployment_tools import HELM, KUBERNETES_MANAGERS, find_tool
+from runbook.undelete.managers import RUNBOOK_MANAGER
 
 type ReadValue = Callable[[int, bytes], bytes]
 """Returns the value that the log's entry with this index puts at this key."""
@@ -108,6 +109,8 @@ class Witness:
         if kind in _KINDS_OF_CONTROLLERS and not _list_tools(metadata):
             return Evidence(Origin.CONSEQUENCE, "", metadata)
         writer = _find_writer(metadata, self._read_metadata(event.previous_entry, event.key), event.time)
+        if writer.name == "kubectl" and any(manager.name == RUNBOOK_MANAGER for manager in metadata.managers):
+            writer = writer._replace(name=RUNBOOK_MANAGER)  # a run uses `kubectl apply set-last-applied`
         if _is_by_kubernetes(event, writer) or self._leaves_content(event):
             origin = Origin.CONSEQUENCE
         elif find_tool(writer.name):

@@ -178,11 +178,11 @@ class _Grouper:
         if not (is_needed or is_helm_at_work or record):
             return False
         evidence = self._witness.examine(event)
+        if evidence.origin is Origin.CONSEQUENCE and not (record and evidence.manager):
+            return False
         if record:
             self._releases.add_record(record, event, evidence)
             return True
-        if evidence.origin is Origin.CONSEQUENCE:
-            return False
         if change := self._releases.add_object(event, evidence):
             self._last_change_of_key[event.key] = change
         elif evidence.origin is Origin.OPERATOR:

@@ -143,6 +143,15 @@ def test_a_write_of_only_the_field_managers_is_no_change(log):
     assert list_changes(log) == [("runbook", [reverted])]
 
 
+def test_the_further_writes_of_a_revert_are_not_blamed_on_kubectl_or_helm(log):
+    record = "secrets/shop/sh.helm.release.v1.shop.v1"
+    reverted = [log.write(PRICES, "runbook"), log.write(PRICES, "kubectl")]
+    superseded = log.record("shop", 1, "superseded", manager="runbook")
+    log.wait(20)
+    log.write(record, "Helm", has_time=False, is_same=True)
+    assert list_changes(log) == [("runbook", reverted), ("runbook", [superseded])]
+
+
 def test_an_operators_custom_resources_are_set_apart():
     log = MadeLog()
     handle, volume = "crd.projectcalico.org/ipamhandles/a", "longhorn.io/volumes/shop/data"
