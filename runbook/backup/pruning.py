@@ -116,8 +116,9 @@ class Pruner:
             now = min(now, hosts_time + log_window.MAX_CLOCK_LEAD)
         window = log_window.decide(backup, contents, now, is_clock_confirmed=bool(hosts_time))
         forks = read_forks(self._store, contents, Forks.for_members(node.peer_urls for node in backup.hosts.members))
+        signed_by = backup.signed_by if backup.signed_by or backup.sign else None
         decide_for = partial(
-            decide, contents, backup.name, backup.keep, now, held=held, forks=forks, signed_by=backup.signed_by
+            decide, contents, backup.name, backup.keep, now, held=held, forks=forks, signed_by=signed_by
         )
         decision = decide_for(window.seconds)
         if window.doubt and contents.logs:
@@ -204,7 +205,7 @@ def decide(
     log_keep: float = LogShipping.keep,
     held: str = "",
     forks: Forks = NO_FORKS,
-    signed_by: Sequence[str] = (),
+    signed_by: Sequence[str] | None = None,
 ) -> PruneDecision:
     """Turn the policy's decision about one cluster into files. Other clusters in the store have their own plans."""
     snapshots = [(item, item.sidecar) for item in contents.items if item.sidecar and item.sidecar.cluster == cluster]
@@ -237,14 +238,16 @@ def decide(
     )
 
 
-def _build_filters(sidecars: Mapping[str, Sidecar], forks: Forks, signed_by: Sequence[str]) -> Filters:
+def _build_filters(sidecars: Mapping[str, Sidecar], forks: Forks, signed_by: Sequence[str] | None) -> Filters:
     """Return the selection's own tests. Each one counts alone too, because the way out of a refusal lifts only one.
 
-    The selection itself is not asked, because it may block. Without ``signed_by``, a restore plan may still require
-    the signature, so any signature counts.
+    The selection itself is not asked, because it may block. ``signed_by`` is None for a plan that does not sign. If it
+    is empty, a restore plan may still require the signature, so any signature counts.
     """
 
     def is_trusted(snapshot: DatedSnapshot) -> bool:
+        if signed_by is None:
+            return True
         sidecar = sidecars[snapshot.name]
         return is_signed(sidecar, signed_by) if signed_by else bool(sidecar.signature)
 
