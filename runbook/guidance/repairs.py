@@ -188,7 +188,8 @@ def describe_purpose(history: RunHistory) -> list[str]:
         return []
     voters = before_the_run.voters_before_repair(history)
     diagnosis = [f"{voters.description[:1].upper()}{voters.description[1:]}."] if voters else []
-    return [*diagnosis, f"The {name_operation(history.header)}: {listed(str(repair) for repair in history.repairs)}."]
+    noun = name_operation(history.header)
+    return [*diagnosis, f"The {noun}: {listed(str(repair).removeprefix(f'{noun} ') for repair in history.repairs)}."]
 
 
 def rollback_command(history: RunHistory, run_id: str) -> NextStep:

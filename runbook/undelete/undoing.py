@@ -38,10 +38,11 @@ def describe_objection(view: ClusterObjects) -> str:
     created_uids = {live.uid for live in remaining(view)}
     doomed = _find_doomed(view)
     objections = []
-    if lost := [volume.id for volume in view.of_kind(VOLUME) if _is_lost(volume, doomed)]:
-        objections.append(
-            f"delete {list_briefly(lost)}, or the data on that volume (set the reclaim policy to {RETAIN} first)"
-        )
+    lost = [volume for volume in view.of_kind(VOLUME) if _is_lost(volume, doomed)]
+    if erased := list_briefly(volume.id for volume in lost if volume.get(POLICY) != RETAIN):
+        objections.append(f"delete {erased}, or the data on that volume (set the reclaim policy to {RETAIN} first)")
+    if in_use := list_briefly(volume.id for volume in lost if volume.get(POLICY) == RETAIN):
+        objections.append(f"delete {in_use}, which is bound to a claim that this run has not created")
     if others := [
         live.id for live in doomed.values() if live.uid not in created_uids and not _is_derived(view, live, doomed)
     ]:

@@ -14,6 +14,7 @@ from runbook.base.text import duration
 from runbook.guidance.explanation import has_old_data_again
 from runbook.guidance.outage import describe_controller_stop
 from runbook.guidance.repair_outcome import STILL_DOWN, leaves_cluster_down
+from runbook.model.repairs import Revert, name_operation
 from runbook.model.run_status import RunStatus
 from runbook.model.step import Effect
 from runbook.model.webhook import Webhook
@@ -52,6 +53,11 @@ REPAIR_MESSAGES = {
     "rolled-back": "the repair was rolled back, apart from any steps that cannot be undone",
 }
 """The same, where a repair differs."""
+REVERT_MESSAGES = {
+    "complete": "the objects are reverted and verified",
+    "unverified": "the steps of the revert are done, but a check failed",
+    "rolled-back": "the revert was rolled back",
+}
 
 
 @dataclass(frozen=True)
@@ -152,7 +158,7 @@ class EventDetector:
 def _describe_event(event: str, history: RunHistory) -> str:
     messages = dict(MESSAGES)
     if history.repairs:
-        messages |= REPAIR_MESSAGES
+        messages |= REVERT_MESSAGES if name_operation(history.header) == Revert.noun else REPAIR_MESSAGES
     if history.is_on_fresh_hosts:
         messages["rolled-back"] = "the new machines were emptied again"
     if history.status == RunStatus.ROLLING_BACK:

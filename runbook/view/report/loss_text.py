@@ -54,7 +54,7 @@ def describe_loss(lost: RunLoss) -> str:
             "discarded"
         )
     if lost.what == REPAIR:
-        return "no object: this repair replaces no member's data"
+        return "no object: this run replaces no member's data"
     if lost.what == NOTHING:
         return "nothing: the cluster has the same data as before this run"
     if lost.why_open:

@@ -30,7 +30,7 @@ def test_a_member_whose_data_is_dropped_takes_nothing_from_the_cluster(entries, 
 
 def test_a_repair_that_drops_no_data_loses_no_object():
     headline, sentence, page = said("renewCertificates: m1", "RestartClients-1")
-    assert (headline, sentence) == page == ("Nothing", "no object: this repair replaces no member's data")
+    assert (headline, sentence) == page == ("Nothing", "no object: this run replaces no member's data")
 
 
 @pytest.mark.parametrize("repair", [RevertManifests("m1", data_dir="/var/lib/old"), Replace("m2", discard_writes=True)])
