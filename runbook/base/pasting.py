@@ -43,6 +43,11 @@ def format_command(template: Template) -> str:
     return line
 
 
+def format_word(value: object) -> str:
+    """Return one value as :func:`format_command` quotes it, for shell lines that use it many times."""
+    return format_command(t"{str(value)}")
+
+
 def _format_value(part: Interpolation[object]) -> str:
     if part.format_spec == "shell":
         return str(part.value)

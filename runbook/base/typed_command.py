@@ -12,6 +12,7 @@ from dataclasses import dataclass, field, replace
 from itertools import islice
 
 from runbook.base.pasting import format_command
+from runbook.base.redaction.typed import mask_input
 
 type Value = str | os.PathLike[str] | bool | Sequence[str] | None
 """True sets a flag. False, None and an empty value drop the option. A list repeats the option for each item."""
@@ -20,6 +21,8 @@ type Changes = Mapping[str, Value]
 
 CONSENT = ("--yes", "--approve")
 """What these options approve is the typed command, and no other."""
+CONSENT_BY_SOURCE = frozendict({"--snapshot": ("--ignore-check",), "--from": ("--accept-older", "--keep-uncertain")})
+"""By the option that chooses the data: the options that accept a risk of that data, and of no other."""
 
 
 @dataclass(frozen=True)
@@ -72,7 +75,7 @@ class TypedCommand:
     find_verb: FindVerb = lambda _: ((), Syntax())
 
     def __str__(self) -> str:
-        return format_command(t"runbook {self.words}")
+        return format_command(t"runbook {[mask_input(word) for word in self.words]}")
 
     @property
     def verb(self) -> str:
@@ -100,7 +103,12 @@ class TypedCommand:
 
     def changing(self, changes: Changes) -> TypedCommand:
         """Return the command with these values in place of the typed ones."""
-        return self._without_consent().completing(changes)
+        changed = self._without_consent().completing(changes)
+        named = {self._syntax.name_of(spelling) for spelling in changes}
+        for source, consent in CONSENT_BY_SOURCE.items():
+            if changed._values_of(source) != self._values_of(source):
+                changed = changed.completing({name: None for name in consent if name not in named})
+        return changed
 
     def adding(self, additions: Changes) -> TypedCommand:
         """Return the command with these values besides the typed ones."""
@@ -115,7 +123,7 @@ class TypedCommand:
             return self
         repeated = {option.name for option in self._syntax.options.values() if option.is_repeated}
         replaced = dict.fromkeys(part.name for part in further if part.name not in repeated)
-        return self.changing(replaced)._with_further(further)
+        return self.changing(replaced)._with_further(other._parts)
 
     @property
     def _purpose(self) -> tuple[str, set[_Part]]:
@@ -135,6 +143,9 @@ class TypedCommand:
     def _parts(self) -> list[_Part]:
         verb, syntax = self.find_verb(self.words)
         return list(_split(self.words[len(verb) :], syntax))
+
+    def _values_of(self, name: str) -> list[tuple[str, ...]]:
+        return [part.value for part in self._parts if part.name == name]
 
     def _without_consent(self) -> TypedCommand:
         return self._with_parts([part for part in self._parts if part.name not in CONSENT])

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator, Mapping, Sequence
-from shlex import quote
 
+from runbook.base.pasting import format_command
 from runbook.comparison.amount import Counted, objects_found
 from runbook.comparison.count import LossCount
 from runbook.guidance import stakes
@@ -201,4 +201,4 @@ def describe_lost_objects(history: RunHistory) -> list[str]:
 
 def listing_command(count: LossCount) -> str | None:
     """Return the command that names every object; None if this machine has no list, as after `adopt`."""
-    return f"cat {quote(count.listing_path)}" if os.path.isfile(count.listing_path) else None
+    return format_command(t"cat {count.listing_path}") if os.path.isfile(count.listing_path) else None

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections.abc import Sequence
 
 from runbook.base.errors import NextStep
@@ -283,7 +282,7 @@ def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, 
             ),
         )
     elif doubted_hosts := _hosts_with_foreseen_failure(history):
-        accept_command = shlex.join(["runbook", "resume", run_id, *accept_arguments(doubted_hosts)])
+        accept_command = format_command(t"runbook resume {run_id} {accept_arguments(doubted_hosts)}")
         alternatives = (
             NextStep(accept_command, "if the ignored check was right: fix the manifest or unit, then type this"),
         )
@@ -360,7 +359,7 @@ def advice_without_hosts(
 
 def _resume_with_plan_command(history: RunHistory, run_id: str, note: str) -> NextStep:
     files = local_plan_files(history)
-    file = shlex.quote(files[-1]) if files else "FILE"
+    file = format_command(t"{files[-1]}") if files else "FILE"
     return NextStep(f"runbook resume {run_id} --plan {file}", note)
 
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from runbook.base.errors import Refused
+from runbook.base.pasting import format_command
 from runbook.etcd_files.format.object_names import kind_of, parts_of
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
@@ -126,6 +126,6 @@ def format_deletion(ids: Iterable[ObjectId]) -> str:
     for object_id in ids:
         by_namespace[object_id.namespace].append(f"{object_id.kind.lower()}/{object_id.name}")
     return " && ".join(
-        shlex.join(("kubectl", "delete", *(("-n", namespace) if namespace else ()), *names))
+        format_command(t"kubectl delete { {'-n': namespace} } {names}")
         for namespace, names in sorted(by_namespace.items(), reverse=True)
     )

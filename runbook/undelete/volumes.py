@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 from enum import Enum, auto
 
+from runbook.base.pasting import format_command
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.erasure import DELETE, is_erasing
 from runbook.undelete.item import CLAIM, VOLUME, ObjectId, ParcelItem
@@ -98,7 +98,7 @@ def describe_held_volumes(view: ClusterObjects, kubeconfig: str) -> str:
     if not held:
         return ""
     patch = '{"metadata":{"finalizers":null},"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
-    command = shlex.join(("kubectl", "patch", "pv", *held, "--type=merge", "-p", patch, "--kubeconfig", kubeconfig))
+    command = format_command(t"kubectl patch pv {held} --type=merge -p {patch} --kubeconfig {kubeconfig}")
     return (
         "a deleted volume stays Terminating as long as its claim exists. Keep the claim, and remove the volume's "
         f"finalizers, which leaves its disk alone. The run then creates the volume again, and binds it: {command}"

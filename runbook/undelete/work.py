@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 import math
-import shlex
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from runbook.base.pasting import format_command
 from runbook.etcd_files.objects.controlled import has_ended
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.order import Wave
@@ -143,12 +143,12 @@ def advise_on_pending_deletions(view: ClusterObjects, kubeconfig: str) -> str:
 
 def describe_setting_aside(view: ClusterObjects, kubeconfig: str) -> str:
     """Return how to let the deletion end without those APIs; "" if there are none."""
-    names = shlex.join(map(_kubectl_name, find_silent_apis(view)))
+    names = [_kubectl_name(api) for api in find_silent_apis(view)]
     if not names:
         return ""
-    kubectl = shlex.join(("kubectl", f"--kubeconfig={kubeconfig}"))
+    kubectl = format_command(t"kubectl --kubeconfig={kubeconfig}")
     file = "apiservices.yaml"
-    aside = f"{kubectl} get {names} -o yaml > {file} && {kubectl} delete -f {file}"
+    aside = format_command(t"{kubectl:shell} get {names} -o yaml > {file} && {kubectl:shell} delete -f {file}")
     return f"save and remove the APIService: `{aside}`; after the run, put it back: `{kubectl} create -f {file}`"
 
 

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice
 
+from runbook.base.pasting import format_command
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
 from runbook.checks.surveyed import (
@@ -201,8 +201,8 @@ class UndeletedWork(Check, id="UndeletedWork"):
         saw = f"{workload.id} {workloads.describe_hold(workload)}, and has not finished its rollout"
         if not workload.get("spec.paused"):
             return self._as_task(saw, "continue its rollout as you usually do")
-        words = ("kubectl", "rollout", "resume", f"deployment/{workload.id.name}", "-n", workload.id.namespace)
-        return self._as_task(saw, "resume its rollout", shlex.join(words))
+        command = format_command(t"kubectl rollout resume deployment/{workload.id.name} -n {workload.id.namespace}")
+        return self._as_task(saw, "resume its rollout", command)
 
     def _report_stuck_pods(self, cluster: ClusterObjects) -> Iterator[Finding]:
         stuck_pods = list(workloads.find_stuck_pods(cluster))

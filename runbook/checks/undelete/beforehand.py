@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from runbook.base.pasting import format_command
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.checks.surveyed import (
@@ -397,9 +397,7 @@ def _warn_of_volumes(cluster: ClusterObjects, kubeconfig: str) -> Warnings:
         yield "volumes-emptied", saw, "check your storage; if the data is gone, undelete only the claims"
     if doomed := [volume.id.name for volume in volumes.find_endangered(cluster)]:
         patch = '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'
-        command = shlex.join(
-            ("kubectl", "patch", "pv", *doomed, "--type=merge", "-p", patch, "--kubeconfig", kubeconfig)
-        )
+        command = format_command(t"kubectl patch pv {doomed} --type=merge -p {patch} --kubeconfig {kubeconfig}")
         saw = f"Kubernetes may delete the data of the volumes {list_briefly(doomed)} at any moment, if it has not begun"
         yield (
             "retain",

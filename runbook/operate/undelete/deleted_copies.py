@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 import time
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
+from runbook.base.pasting import format_command
 from runbook.base.text import printable, utc
 from runbook.base.untrusted import ParseError
 from runbook.checks.undelete.afterwards import Undeleted
@@ -160,7 +160,7 @@ def _remove_unneeded_copies(copies: Collection[KeptCopy], findings: Sequence[Fin
                 reason = f"these objects are not back: {printable(list_briefly(record.owed, 6))}"
             elif record.runs:
                 reason = f"a rollback of {list_briefly(record.runs)} would need it"
-            remove_command = shlex.join(("rm", str(copy.path)))
+            remove_command = format_command(t"rm {copy.path}")
             yield (
                 f"An encrypted copy stays until {utc(copy.expires_at)}, because {reason}. "
                 f"To delete it now:\n  {remove_command}"

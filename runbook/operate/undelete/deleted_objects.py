@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -12,6 +11,7 @@ from typing import TextIO
 
 from runbook.base.background import run_in_thread
 from runbook.base.errors import Halted, NextStep, NotFound, Refused, RepeatCommand, UsageError
+from runbook.base.pasting import format_command
 from runbook.base.references import references
 from runbook.etcd_files.objects.encryption import EncryptionKey, load_keys
 from runbook.etcd_files.objects.index import Index
@@ -91,7 +91,7 @@ def capture_deleted_objects(
             error.meaning = "these objects can come back without a backup"
             error.next = (error.instead,)
         elif isinstance(error, NotFound):
-            edit_command = f"$EDITOR {shlex.quote(str(plan.file))}"
+            edit_command = format_command(t"$EDITOR {plan.file}")
             error.next = (NextStep(edit_command, f"correct the name {error.wanted}, or its `from:`"), *error.next)
         raise
 

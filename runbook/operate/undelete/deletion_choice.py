@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -12,6 +11,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from runbook.base.errors import NotFound, Refused
+from runbook.base.pasting import format_command
 from runbook.base.state_directory import DELETIONS_DAYS
 from runbook.base.text import plural, utc
 from runbook.etcd_files.objects.cleaning import field_at
@@ -229,7 +229,8 @@ class DeletionChooser:
             source = str(alternative.copy.path)
         else:
             source = f"member://freshest?until={alternative.deletion.metadata.revision}"
-        remedy = f"to undo the other deletion, add --snapshot {shlex.quote(source)} (in a plan, that is `from:`)"
+        option = format_command(t"--snapshot {source}")
+        remedy = f"to undo the other deletion, add {option} (in a plan, that is `from:`)"
         remedy += "; if this deletion is already undone, roll back that run first"
         return ParcelNote(note_ids.DELETED_TWICE, description, remedy, copies=[str(alternative.copy.path)])
 
@@ -379,7 +380,7 @@ def _late_writes_note(selected: DeletionCandidate) -> ParcelNote:
         return ParcelNote(note_ids.MEANWHILE, description, "check them afterwards", names)
     remedy = (
         "if you want another version of one of these objects, read it with `runbook snapshot extract` from "
-        f"{shlex.quote(str(other_states_path))}"
+        + format_command(t"{other_states_path}")
     )
     return ParcelNote(note_ids.MEANWHILE, description, remedy, names, [str(other_states_path)])
 

@@ -6,10 +6,9 @@ continues from there.
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 
-from runbook.base.pasting import comment
+from runbook.base.pasting import comment, format_command, format_word
 from runbook.model import data_directories
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.services import API_SERVER, ETCD
@@ -22,7 +21,7 @@ from runbook.supervisors.registry import mover, supervisor
 def manual_rollback_lines(target: Target) -> Sequence[str]:
     """Lines for a root shell on the host that put data and manifests back, with this run's paths."""
     run_id = target.inputs.run
-    marker_dir = shlex.quote(target.generation_dir)
+    marker_dir = format_word(target.generation_dir)
     if target.plan.uses_new_directory:
         still_swapped_test = f"[ -e {marker_dir}/moving ]"
     else:
@@ -62,10 +61,10 @@ def _move_directory_back_lines(target: Target) -> Sequence[str]:
     assignments = [
         line
         for script_text, variable in variable_by_script.items()
-        for line in f"{variable}={shlex.quote(script_text)}".splitlines()
+        for line in f"{variable}={format_word(script_text)}".splitlines()
     ]
-    *calls, unmark_call = [f'  sh -c "${variable_by_script[argv[2]]}" {shlex.join(argv[3:])} &&' for argv in argvs]
-    run_dir = shlex.quote(target.generation_dir)
+    *calls, unmark_call = [format_command(t'  sh -c "${variable_by_script[argv[2]]}" {argv[3:]} &&') for argv in argvs]
+    run_dir = format_word(target.generation_dir)
     config_edit = f"  {mover(target).follow_data_by_hand()} &&"
     return [*assignments, f"[ -e {run_dir}/moving ] &&", *calls, config_edit, unmark_call, f"  sync -f {run_dir}"]
 
@@ -77,16 +76,16 @@ def _swap_back_lines(target: Target) -> Sequence[str]:
     """
     paths = target.node.paths
     tag = target.data_tag
-    data_dir = shlex.quote(paths.data_dir)
-    run_dir = shlex.quote(target.generation_dir)
+    data_dir = format_word(paths.data_dir)
+    run_dir = format_word(target.generation_dir)
     old_dir = HiddenDirectory.OLD.path_in(data_dir, tag)
     discarded_dir = HiddenDirectory.DISCARDED.path_in(data_dir, tag)
     presence_tests = [f"[ -e {old_dir}/member ] || [ ! -e {run_dir}/had-member ]"]
     discard_lines = [f"[ ! -e {data_dir}/member ] || mv -T {data_dir}/member {discarded_dir}/member"]
     move_back_lines = []
-    sync = shlex.join(["sync", "-f", *filter(None, (paths.data_dir, paths.wal_dir, target.generation_dir))])
+    sync = format_command(t"sync -f {list(filter(None, (paths.data_dir, paths.wal_dir, target.generation_dir)))}")
     if paths.wal_dir:
-        wal_dir = shlex.quote(paths.wal_dir)
+        wal_dir = format_word(paths.wal_dir)
         old_wal = HiddenDirectory.OLD.path_in(wal_dir, tag)
         discarded_wal = HiddenDirectory.DISCARDED.path_in(wal_dir, tag)
         find_args = "-mindepth 1 -maxdepth 1 ! -name '.*' ! -name lost+found -exec mv -t"
@@ -110,9 +109,9 @@ def _swap_back_lines(target: Target) -> Sequence[str]:
 
 def recover_old_data_lines(target: Target) -> Sequence[str]:
     """Lines that put old data back after somebody has moved it; the rollback does the rest."""
-    data_dir = shlex.quote(data_directories.data_dir_after_swap(target))
+    data_dir = format_word(data_directories.data_dir_after_swap(target))
     tag = target.data_tag
-    old_dir = HiddenDirectory.OLD.path_in(shlex.quote(data_directories.hidden_dirs_parent(target)), tag)
+    old_dir = HiddenDirectory.OLD.path_in(format_word(data_directories.hidden_dirs_parent(target)), tag)
     caveat = f"{data_dir}/member is the {target.inputs.generation.incoming_data} data"
     return [
         comment(f"finds the old data, but {caveat}"),

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 
-from runbook.base.pasting import comment
+from runbook.base.pasting import comment, format_word
 from runbook.hosts import container_runtime
 from runbook.model import data_directories
 from runbook.model.services import API_SERVER, ETCD
@@ -19,8 +18,8 @@ def _name_in_place(saved: str, copy: str) -> str:
 
 def stop(target: Target) -> Sequence[str]:
     """Return the lines that stop etcd and the API server, if their manifests are saved."""
-    manifests = shlex.quote(target.node.paths.manifests)
-    run_dir = shlex.quote(target.run_dir)
+    manifests = format_word(target.node.paths.manifests)
+    run_dir = format_word(target.run_dir)
     files = [f"{name}.yaml" for name in (ETCD, API_SERVER) if target.runs_service(name)]
     saved = " ".join(f"{run_dir}/manifests/{file}" for file in files)
     in_place = f"{manifests}/{_name_in_place(f'{run_dir}/manifests', '$f')}"
@@ -38,8 +37,8 @@ def stop(target: Target) -> Sequence[str]:
 
 def start(target: Target) -> Sequence[str]:
     """Return the lines of one command that puts all saved manifests back."""
-    manifests = shlex.quote(target.node.paths.manifests)
-    run_dir = shlex.quote(target.run_dir)
+    manifests = format_word(target.node.paths.manifests)
+    run_dir = format_word(target.run_dir)
     copy = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync -d {manifests}/".${{f##*/}}"'
     return [
         f"for f in {run_dir}/manifests/*.yaml; do {copy} &&",
@@ -56,10 +55,10 @@ def follow_data(target: Target) -> str:
     """
     directory = data_directories.restored_data_dir(target)
     file = f"{target.run_dir}/manifests/etcd.yaml"
-    new = shlex.quote(directory)
-    saved = shlex.quote(file)
-    remove = shlex.quote(f"s/-{target.inputs.run}//")
-    request = shlex.quote(f"STOP: in {file}, set the hostPath of the data to {directory}; then type these lines again")
+    new = format_word(directory)
+    saved = format_word(file)
+    remove = format_word(f"s/-{target.inputs.run}//")
+    request = format_word(f"STOP: in {file}, set the hostPath of the data to {directory}; then type these lines again")
     return f"if [ ! -d {new} ]; then sed -i {remove} {saved}; else grep -qF {new} {saved} || ! echo {request}; fi"
 
 
@@ -68,10 +67,10 @@ def restore_manifests(target: Target, names: Sequence[str]) -> Sequence[str]:
 
     The copy gets its name by a rename, so the kubelet never sees a partial file.
     """
-    manifests = shlex.quote(target.node.paths.manifests)
-    saved = shlex.quote(f"{target.run_dir}/manifests")
+    manifests = format_word(target.node.paths.manifests)
+    saved = format_word(f"{target.run_dir}/manifests")
     lines = []
-    for name in map(shlex.quote, names):
+    for name in map(format_word, names):
         hidden = f"{manifests}/.{name}.{target.inputs.run}"
         lines.append(
             f"cp -a {saved}/{name} {hidden} && sync -d {hidden} && "

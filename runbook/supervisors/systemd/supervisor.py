@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial
 
-from runbook.base.pasting import comment
+from runbook.base.pasting import comment, format_word
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd_config, repair_files
 from runbook.cluster.clients import peer_port
@@ -82,7 +81,7 @@ class Units(EditingSupervisor):
                 is_unit=True,
                 show_log=self.show_log(name),
                 recent_log=state.recent_log(unit_name) if name == ETCD else (),
-                halt=(f"systemctl stop {shlex.quote(unit_name)}",) if name == ETCD else (),
+                halt=(f"systemctl stop {format_word(unit_name)}",) if name == ETCD else (),
                 configured=unit_state.load != "not-found" and not unit_state.is_held,
                 invalid="" if unit_state.load in ("loaded", "not-found") else f"systemd has it as {unit_state.load}",
                 missing=tuple(
@@ -245,14 +244,14 @@ class Units(EditingSupervisor):
             f"mkdir -p -m 755 {hold.rpartition('/')[0]} && printf '[Unit]\\nConditionPathExists=!%s\\n' {hold} > {hold}"
             for hold in map(unit.hold_path, units)
         ]
-        marks = [f"cp {unit.hold_path(name)} {shlex.quote(f'{self._saved_dir}/.{name}.held')}" for name in units]
+        marks = [f"cp {unit.hold_path(name)} {format_word(f'{self._saved_dir}/.{name}.held')}" for name in units]
         stop = f"systemctl daemon-reload && systemctl stop {' '.join(units)}"
         return [*holds, *marks, comment("this must succeed"), stop]
 
     def start_by_hand(self) -> Sequence[str]:
         """Remove the drop-ins, and start the units."""
         units = self._unit_names()
-        marks = " ".join(shlex.quote(f"{self._saved_dir}/.{name}.held") for name in units)
+        marks = " ".join(format_word(f"{self._saved_dir}/.{name}.held") for name in units)
         return [
             f"rm -f {' '.join(map(unit.hold_path, units))} && systemctl daemon-reload &&",
             f"  systemctl start --no-block {' '.join(units)} && rm -f {marks}",
@@ -260,7 +259,7 @@ class Units(EditingSupervisor):
 
     def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
         """Write each saved file back. Its owner and mode stay."""
-        copies = (shlex.quote(f"{self._saved_dir}/.{name}.files") for name in files)
+        copies = (format_word(f"{self._saved_dir}/.{name}.files") for name in files)
         write_back = 'find . -type f | while read -r f; do cat "$f" > "/$f"; done'
         writes = [f"(cd {directory} && {write_back})" for directory in copies]
         return [*writes, comment("first remove any new drop-in"), "systemctl daemon-reload"]

@@ -429,7 +429,9 @@ def _suggest_revert(history: RunHistory) -> list[NextStep]:
         return []
     steps = []
     for run_id, namespace in list_lost_work(history):
-        command = f"runbook revert --plan {_name_plan_file(history)} --run {run_id} -n {quote(namespace)}"
+        command = format_command(
+            t"runbook revert --plan {_name_plan_file(history):shell} --run {run_id} -n {namespace}"
+        )
         note = "type before finish: brings lost work back. Add --through to skip a mistake"
         if run_id != history.run_id:
             note = "brings back what the earlier restore has lost. To skip a mistake, add --through MOMENT"

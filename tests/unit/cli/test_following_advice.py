@@ -290,6 +290,14 @@ def test_an_unknown_check(responder):
     follow(responder, refuse(responder, "ignore-check", *run_words(responder, "--ignore-check", "nothing")))
 
 
+def test_the_advice_does_not_repeat_a_password(responder):
+    responder.restore("--pause-at", "before-outage", code=4)
+    words = ("resume", "--without", "ssh://ops:hunter2@m3", "--ignore-check", "nothing")
+    refused = refuse(responder, "ignore-check", *words)
+    assert "--without" in refused.next[0].command
+    assert "hunter2" not in refused.output
+
+
 def test_a_missing_key(responder):
     (responder.home / "key").unlink()
     refused = refuse(responder, "login-files-missing", *run_words(responder))

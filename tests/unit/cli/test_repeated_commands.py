@@ -41,6 +41,22 @@ def test_only_the_same_command_keeps_the_consent() -> None:
     assert RepeatCommand.adding({"--without": ["a", "b"]}) == "runbook run 'my plan' --without a --without b"
 
 
+@pytest.mark.parametrize(
+    ("typed", "changes", "advised"),
+    [
+        ("run p --ignore-check a --without m1", {"--snapshot": "b"}, "run p --without m1 --snapshot b"),
+        ("run p --snapshot b --ignore-check a", {"--snapshot": "b"}, "run p --snapshot b --ignore-check a"),
+        ("run p --ignore-check a", {"--without": "m1"}, "run p --ignore-check a --without m1"),
+        ("rollback --from m1 --accept-older --drop-uncertain", {"--from": "m2"}, "rollback --from m2"),
+        ("rollback --discard-writes --accept-older", {"--from": "m2"}, "rollback --discard-writes --from m2"),
+        ("rollback --from m1", {"--from": "m2", "--drop-uncertain": True}, "rollback --from m2 --drop-uncertain"),
+    ],
+)
+def test_a_risk_is_accepted_only_for_the_typed_source(typed, changes, advised) -> None:
+    pretend_typed(*shlex.split(typed))
+    assert RepeatCommand.changing(changes) == f"runbook {advised}"
+
+
 def test_another_verb_gets_the_options_that_it_takes() -> None:
     pretend_typed("revert", "a/b", "-n", "shop", "--to", "1h", "--host", "cp1", "--yes")
     assert RepeatCommand.with_verb("undelete") == "runbook undelete a/b -n shop --host cp1"
