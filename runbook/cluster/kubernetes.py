@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.ip_versions import with_port
+from runbook.base.pasting import format_command
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, parse_digits
 from runbook.cluster.cluster_api import ClusterApiCluster, cluster_in_annotations
 
@@ -13,6 +15,12 @@ GOES_WITH_A_NODE = "its labels, taints and pods"
 """What `kubectl delete node` deletes too. Each advice to type that command says so."""
 PLACEHOLDER = "runbook/placeholder"
 """The annotation of an object that a salvage has made in the place of a lost one."""
+
+
+def format_node_deletion(names: Sequence[str], kubeconfig: str = "") -> str:
+    """Return the command that saves these Nodes, and then deletes them. Typed again, it keeps the earlier copy."""
+    words = format_command(t"node {list(names)} { {'--kubeconfig': kubeconfig} }")
+    return f"kubectl get {words} -o yaml >> deleted-nodes.yaml && kubectl delete {words}"
 
 
 @dataclass(frozen=True)

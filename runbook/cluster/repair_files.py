@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import posixpath
 
+from runbook.base.pasting import format_command
 from runbook.base.shell import Script, load
 from runbook.cluster.commands import path_in_run_dir
 from runbook.cluster.kubeadm_certificates import KUBECONFIG, as_shell_function, kubeconfig_directory
@@ -14,7 +15,6 @@ from runbook.model.step import Command, Target
 
 SIGNING_TIMEOUT = 120.0
 """Seconds in which a busy host signs and verifies all its certificates."""
-RESET_ADVICE = "`kubeadm reset`, which also deletes etcd's data on that host: copy it first"
 HISTORY_FILE = "history.db"
 """The copy of a database that ``keepHistory`` puts into the run's directory."""
 CERTIFICATES = KUBECONFIG + as_shell_function() + load(__file__, "renewable")
@@ -97,3 +97,15 @@ def fenced_by_run(target: Target) -> str:
 def virtual_ips_file(target: Target) -> str:
     """Return the file that lists the addresses of a fenced host's kube-vip."""
     return path_in_run_dir(target, "vip-addresses")
+
+
+def describe_reset(*data_dirs: str) -> str:
+    """Return the command that saves a host's data and kubeadm's files, and then resets the host, with its effect.
+
+    The archive is new each time, and only root can read it. It leaves out what a damaged disk has lost.
+    """
+    # With the final dot, tar follows a directory that is a link.
+    saved = ["/etc/kubernetes/.", *(f"{directory}/." for directory in dict.fromkeys(data_dirs))]
+    archive = "$(mktemp /root/reset-XXX.tar)"
+    command = format_command(t"tar --ignore-failed-read -cf {archive:shell} {saved} && kubeadm reset")
+    return f"`{command}` as root there, which saves etcd's data and kubeadm's files in /root, and then deletes them"

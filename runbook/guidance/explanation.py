@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from runbook.base.pasting import format_command
-from runbook.cluster.kubernetes import GOES_WITH_A_NODE
+from runbook.cluster.kubernetes import GOES_WITH_A_NODE, format_node_deletion
 from runbook.guidance import fresh_hosts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.outage import describe_last_seen, describe_service, has_stopped
@@ -135,7 +135,7 @@ def absent_node_notes(history: RunHistory) -> list[str]:
     can_lose_another = len(history.members) - len(history.awaited_nodes) - 1 > len(history.members) // 2
     delete_node_hint = ""
     if not (history.api_only_hosts or history.etcd_unit):
-        delete_nodes = format_command(t"kubectl delete node {list(history.awaited_nodes)}")
+        delete_nodes = format_node_deletion(list(history.awaited_nodes))
         delete_node_hint = f", `{delete_nodes}`, which deletes each Node with {GOES_WITH_A_NODE}"
     if unit := history.etcd_unit:
         subject = "the old etcd"

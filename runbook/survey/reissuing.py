@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 
 from runbook.base.text import listed
 from runbook.cluster import kubeadm_certificates
-from runbook.cluster.repair_files import RESET_ADVICE
+from runbook.cluster.repair_files import describe_reset
 from runbook.model.plan import Node
 from runbook.survey.certificate_flaws import (
     REISSUE_WITH_INSTALLER,
@@ -86,7 +86,8 @@ def find_obstacles(
             saw = f"{listed(others)} on {node.name} trust another CA than {donor_ca.path} on {donor}"
             yield (
                 saw,
-                f"put the right CA back; if the host was set up for another cluster, replace it after {RESET_ADVICE}",
+                f"put the right CA back; if the host was set up for another cluster, replace it after "
+                f"{describe_reset(node.paths.data_dir)}",
             )
 
 

@@ -12,7 +12,7 @@ from urllib.parse import unquote
 from runbook.base import age_keys, invocation
 from runbook.base.errors import NextStep, RunbookError
 from runbook.base.text import list_first_few, listed
-from runbook.cluster.repair_files import RESET_ADVICE
+from runbook.cluster.repair_files import describe_reset
 from runbook.discovery.draft import preview_command, run_command
 from runbook.discovery.init import GeneratedPlan, InitRequest, init_command, make_plan_from
 from runbook.discovery.kept_commands import BY_HAND
@@ -367,7 +367,8 @@ def _steps_after_run(situation: Situation, hosts: _RestoreHosts) -> Iterator[Nex
     if unfit := hosts.gone - {
         member.node.host for member in situation.cluster.members if situation.process(member).was_reset
     }:
-        yield by_hand(f"{listed(sorted(unfit))} can only join again after {RESET_ADVICE}")
+        reset = describe_reset(*(member.node.paths.data_dir for member in situation.cluster.members))
+        yield by_hand(f"{listed(sorted(unfit))} can only join again after {reset}")
     yield by_hand("to add members again, run the repair plan that the restore prints at its end, or run triage again")
 
 

@@ -41,7 +41,7 @@ def absent_paths_question(paths: Iterable[str]) -> Command:
 class NewMachines(Check, id="NewMachines"):
     """Each host is empty, and has the files that the manifests mount."""
 
-    advice = "Use a new machine, or empty this one with `kubeadm reset`."
+    advice = "Use a new machine, or save this one's /etc/kubernetes and etcd data before `kubeadm reset`."
     if_ignored = "the pod that needs the path does not start, and the run halts"
     guards = "the run could overwrite another cluster's files, and its rollback could remove that cluster's pods"
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from pathlib import PurePosixPath
 
 from runbook.base import untrusted
 from runbook.base.pasting import format_command
@@ -474,7 +475,10 @@ def upgrade_commands(node: Node, member: MemberConfig, machine: str) -> tuple[st
     """Return the commands that give a member etcd 3.5. ``machine`` is as ``uname -m`` prints it."""
     if not member.unit:
         retag = f"s|(image: .*etcd[^:]*):v?3[.][0-9.-]+|\\1:{_IMAGE_TAG}|"
-        return (ssh_command(node, "sed", "-E", "-i", "--follow-symlinks", retag, member.origin),)
+        manifest = PurePosixPath(member.origin)
+        copy = manifest.parent.parent / f"{manifest.name}.old"  # the kubelet would start a copy in its directory
+        save = ssh_command(node, "cp", "-p", "--backup=numbered", member.origin, str(copy))
+        return (f"{save} && {ssh_command(node, 'sed', '-E', '-i', '--follow-symlinks', retag, member.origin)}",)
     download, directory = release_download(OLDEST, machine)
     receive = ssh_command(node, "sh", "-c", _REPLACE_PROGRAMS, member.program, member.unit)
     send = f"tar -c -C {directory or 'DIRECTORY_OF_ETCD_3.5'} etcd etcdctl etcdutl | {receive}"

@@ -9,13 +9,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 
-from runbook.base.pasting import format_command
 from runbook.base.text import listed, plural
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, member_statuses, view_questions
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd
 from runbook.cluster.etcd import answering_endpoints
-from runbook.cluster.kubernetes import GOES_WITH_A_NODE, KubeNode
+from runbook.cluster.kubernetes import GOES_WITH_A_NODE, KubeNode, format_node_deletion
 from runbook.cluster.member_questions import all_statuses_question
 from runbook.hosts.commands import is_member
 from runbook.model import check_ids
@@ -228,7 +227,7 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
         for stranger in unplanned:
             readiness = "Ready" if stranger.ready else f"not Ready: {stranger.why}"
             key = "spec.nodes" if plan.is_stacked else "spec.nodes, or to spec.controlPlane.hosts if it has no member"
-            delete = format_command(t"kubectl delete node {stranger.name}")
+            delete = format_node_deletion([stranger.name])
             do = TriageAdvice(
                 f"add the node to {key}; delete it, with {GOES_WITH_A_NODE}, "
                 f"only if its host no longer exists: {delete}",

@@ -117,7 +117,8 @@ def _find_obstacles(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iter
         if concerns.is_only_removed(plan, node):
             do = "to remove only the member, take the node out of spec.nodes"
         elif joins and plan.is_stacked:
-            do += f"; if they are lost, the repair issues all files again after {repair_files.RESET_ADVICE}"
+            reset = repair_files.describe_reset(node.paths.data_dir)
+            do += f"; if they are lost, the repair issues all files again after {reset}"
         yield f"{node.paths.manifests} lacks {listed(files)}", do
     if "log" in lacks and concerns.needs_etcd(plan, node) and not joins:
         saw = f"{repair_files.wal_directory(node)} has no write-ahead log, so etcd might start an empty cluster"

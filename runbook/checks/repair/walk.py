@@ -9,7 +9,7 @@ from runbook.base.text import listed
 from runbook.cluster import membership
 from runbook.cluster.etcd import Member
 from runbook.cluster.membership import name_or_id
-from runbook.cluster.repair_files import RESET_ADVICE
+from runbook.cluster.repair_files import describe_reset
 from runbook.model import repair_order
 from runbook.model.finding import TriageAdvice
 from runbook.model.plan import Plan
@@ -118,12 +118,13 @@ class RepairSimulation:
             yield RepairObjection(
                 f"etcd lists {others} at the new address of {node.name}", "move or remove that one first"
             )
+        reset = describe_reset(node.paths.data_dir)
         if not matches:
-            yield RepairObjection(f"etcd has no member {node.name}", f"after {RESET_ADVICE}, write `add: {node.name}`")
+            yield RepairObjection(f"etcd has no member {node.name}", f"after {reset}, write `add: {node.name}`")
         for member in matches:
             if member.is_learner:
                 saw = f"{node.name} is a learner, which older versions of etcd promote when its address changes"
-                yield RepairObjection(saw, f"after {RESET_ADVICE}, write `replace: {node.name}`")
+                yield RepairObjection(saw, f"after {reset}, write `replace: {node.name}`")
             self.serving.discard(member.id)
             if not self._has_quorum() and len(self.voters) > 2:
                 down = self._list_down_voters()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -17,7 +16,7 @@ from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import etcd, kubernetes, node_listing
 from runbook.cluster.clients import kubectl, kubectl_words
-from runbook.cluster.kubernetes import GOES_WITH_A_NODE
+from runbook.cluster.kubernetes import GOES_WITH_A_NODE, format_node_deletion
 from runbook.cluster.tools import with_crictl
 from runbook.hosts.commands import (
     is_api_host,
@@ -145,7 +144,7 @@ class NodesReady(ClusterCheck, id="NodesReady"):
             saw = f"these nodes are not Ready, and runbook did not see them working before the run either: {excused}"
             do = (
                 f"check the nodes that are not Ready: {excused}; if a node comes back, restart its kubelet; "
-                f"if it is gone for good, `kubectl delete node NAME` deletes it, with {GOES_WITH_A_NODE}"
+                f"if it is gone for good, `{format_node_deletion(['NAME'])}` deletes it, with {GOES_WITH_A_NODE}"
             )
             yield replace(self.warns("", saw, do, ADVICE_FOR_LATER), retry_seconds=GRACE_SECONDS, retry_pause=pause)
 
@@ -154,7 +153,7 @@ class NodesReady(ClusterCheck, id="NodesReady"):
     ) -> Finding:
         saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"
         kubeconfig = plan.api_hosts[0].paths.kubeconfig
-        delete = shlex.join(("kubectl", "delete", "node", *gone, "--kubeconfig", kubeconfig))
+        delete = format_node_deletion(gone, kubeconfig)
         join = "with the cluster's installer" if plan.runs_as.etcd_unit else "kubeadm join --control-plane"
         do = (
             f"if {listed(gone)} will not be back, delete each Node, with {GOES_WITH_A_NODE}: {delete}; "

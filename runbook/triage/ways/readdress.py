@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
-from runbook.cluster.repair_files import RESET_ADVICE
+from runbook.cluster.repair_files import describe_reset
 from runbook.model.repairs import Readdress, Renew
 from runbook.survey.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
 from runbook.survey.causes.certificates import BY_HAND, WRONG_NAMES
@@ -73,7 +73,8 @@ class MoveToNewAddress(WayRule):
             obstacles += situation.obstacles(member, self.needs, [Cure.RENEW])
             if member.is_broken or member.learner or process.is_fenced:
                 join = (
-                    f"after {RESET_ADVICE}; then write a repair plan with `replace: {member.name}` and its new address"
+                    f"after {describe_reset(member.node.paths.data_dir)}; "
+                    f"then write a repair plan with `replace: {member.name}` and its new address"
                 )
                 obstacles = [f"{member.name} needs new data, and can only join {join}" if staying else _NO_DATA]
             elif process.moved_manifest:

@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.base.pasting import format_command
-from runbook.cluster.kubernetes import GOES_WITH_A_NODE
-from runbook.cluster.repair_files import RESET_ADVICE
+from runbook.cluster.kubernetes import GOES_WITH_A_NODE, format_node_deletion
+from runbook.cluster.repair_files import describe_reset
 from runbook.model.repair import Repair
 from runbook.model.repairs import Add, Fence, Remove, Renew, Replace
 from runbook.survey.cause import NEEDS_TO_GET_NEW_DATA, NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
@@ -240,6 +239,7 @@ def _advise_on_successor(situation: Situation, member: MemberFacts) -> str:
     if not situation.cluster.stacked:
         return f"install etcd and its certificates on a host in the place of {host}, and write a repair with `add`"
     if situation.process(member).lacks_settings or not member.started:
-        return f"to make {host} a control plane again, use triage or {JOIN_COMMAND}, but only after {RESET_ADVICE}"
-    delete = format_command(t"kubectl delete node {member.name}")
+        reset = describe_reset(member.node.paths.data_dir)
+        return f"to make {host} a control plane again, use triage or {JOIN_COMMAND}, but only after {reset}"
+    delete = format_node_deletion([member.name])
     return f"type `{delete}`, which also deletes {GOES_WITH_A_NODE}, and add a new host with {JOIN_COMMAND}"

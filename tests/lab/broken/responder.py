@@ -144,7 +144,7 @@ class Loop:
         lines = [f"{action} {host}" for host in hosts for work, action in PREPARES if work.format(host) in asked]
         notes = " ".join(step["note"] for way in chosen for step in way["steps"])
         lines += [f"stop {host}" for host in hosts if STOP_FIRST.format(host) in notes]
-        lines += [f"delete_node {host}" for host in hosts if f"was reset: kubectl delete node {host}" in notes]
+        lines += [f"delete_node {host}" for host in hosts if f"was reset: kubectl get node {host} " in notes]
         self._do(lines)
         finishes = "type `runbook finish`" in notes
         for run in sorted((self.responder.home / "state/runs").iterdir()) if finishes else ():

@@ -29,6 +29,7 @@ def test_wrapping_keeps_every_word_and_fits(columns):
         ("start the kubelet: {}", "ssh root@cp2.internal systemctl start kubelet"),
         ("{}", "ssh root@cp2.internal kubeadm certs renew admin.conf"),
         ("if it is lost: {}; then join a new one", "kubectl delete node 'w1; reboot' --kubeconfig admin.conf"),
+        ("if it is lost: {}; then join a new one", "kubectl get node w1 -o yaml >> n.yaml && kubectl delete node w1"),
         ("only if their machine is lost: {}", "runbook adopt --host root@cp2.internal --run prod-1"),
     ],
 )

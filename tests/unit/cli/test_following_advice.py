@@ -11,8 +11,10 @@ from unittest import mock
 
 import pytest
 
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import OTHER_SOURCES, Finding, Severity
+from runbook.model.step import EMPTY_PROBE, Phase, Step
 from runbook.model.transport import HOST_LOCK_PATH
+from runbook.operate.planning import run_inputs
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from tests.support.colleagues import Colleagues
@@ -20,6 +22,7 @@ from tests.support.driver.fake import FakeDriver
 from tests.support.fake.machine import MANIFEST
 from tests.support.manifest_edits import edit
 from tests.support.own_steps_team import pause, step
+from tests.support.patching import everywhere
 from tests.support.staging import interrupt_staging
 from tests.support.waiting_cluster import WaitingCluster
 from tests.unit.cli.test_commands import break_rm
@@ -29,6 +32,8 @@ pytestmark = pytest.mark.slow
 
 LOCAL_PROGRAMS = ("cp", "df", "ls")
 """The tests run these as printed. They run no `ssh`, because the fake hosts have the addresses of real ones."""
+REAL_INPUTS = dict(vars(run_inputs))
+"""The functions as they are before a ``FakeDriver`` replaces them."""
 RESTORED, OLD = {"the plan's snapshot"}, {"old"}
 NOT_READY = Finding("Nodes", "m1", Severity.BLOCKS, "2 of 3 nodes are ready", "wait")
 
@@ -217,6 +222,44 @@ def test_a_changed_manifest(responder):
     m2.put(f"{m2.node.paths.manifests}/kube-scheduler.yaml", MANIFEST.format(name="kube-scheduler.yaml"))
     follow(responder, refused)
     assert data_of(responder) == OLD
+
+
+def test_an_undo_that_is_unsafe(responder, cluster):
+    halt_before(cluster, "StartEtcd")
+
+    def guard_undo(step, target):
+        return step.undone(target) if step.phase is Phase.PREPARE else EMPTY_PROBE
+
+    with mock.patch.object(Step, "may_undo", guard_undo):
+        refused = refuse(responder, "undo-unsafe", "rollback", "--yes")
+    assert all("--yes" not in advice.command for advice in refused.next if advice.verb != "rollback")
+    follow(responder, refused)
+    assert data_of(responder) == OLD
+
+
+def test_a_snapshot_that_is_missing(responder, cluster):
+    cluster.source.unlink()
+    with pytest.MonkeyPatch.context() as patch:
+        for name in ("offline_inputs", "inputs_for_checks"):
+            everywhere(patch, f"runbook.operate.planning.run_inputs.{name}", REAL_INPUTS[name])
+        refused = refuse(responder, "snapshot-not-found", *run_words(responder))
+    cluster.source.write_text("s")
+    follow(responder, follow(responder, refused))
+    assert data_of(responder) == RESTORED
+
+
+@pytest.mark.parametrize("check", ["NewerDisk", "BackupsCluster"])
+def test_a_check_that_offers_another_source(responder, cluster, check):
+    other = responder.home / "newer copy.db"
+    other.write_text("s")
+    offer = replace(NOT_READY, check=check, data={OTHER_SOURCES: {other.as_uri(): "restores the other copy"}})
+    with mock.patch("runbook.operate.consent.checking.inspect", return_value=[offer]):
+        refused = refuse(responder, "checks-failed", *run_words(responder, "--ignore-check", "disk-space"))
+    assert "--yes" not in refused.next[0].command
+    assert "--ignore-check" not in refused.next[0].command
+    follow(responder, refused)
+    assert history().header["snapshot"] == other.as_uri()
+    assert data_of(responder) == RESTORED
 
 
 def test_an_edited_plan(responder, cluster):

@@ -11,7 +11,7 @@ from runbook.model.kept_files import KeepReason
 from runbook.operate.rollback import RollbackOptions, _require_usable_source
 from runbook.procedures.replay import replay
 from tests.support.driver.in_process import pretend_typed
-from tests.support.fake.sessions import Simulation, plan
+from tests.support.fake.sessions import RUN, Simulation, plan
 from tests.support.fake.sweep import no_checks
 
 CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
@@ -85,7 +85,7 @@ def test_two_real_histories_need_a_choice_and_the_other_one_is_kept(simulation):
 
 def test_the_next_command_keeps_the_earlier_decisions(simulation):
     simulation.world.logs_lost |= {"m1", "m2"}
-    pretend_typed("rollback", "--discard-writes", "--from", "m3")
+    pretend_typed("rollback", RUN, "--discard-writes", "--from", "m3")
     assert require_error(simulation, source_host="m3").next[0].command.endswith("--from m3 --keep-uncertain")
 
 
