@@ -184,8 +184,11 @@ class LocalStore(Store):
 
     def remove(self, name: str) -> None:
         """Remove a file, without waiting for the disk. If a power cut brings it back, the next prune removes it."""
-        with self._translating_errors(f"remove {name} from"), contextlib.suppress(FileNotFoundError):
-            os.unlink(self._path_of(name))
+        with self._translating_errors(f"remove {name} from"):
+            try:
+                os.unlink(self._path_of(name))
+            except FileNotFoundError:
+                self.path.stat()  # a missing file is no error, but a missing store is
 
     def _find_unmounted(self, script: str) -> tuple[mounts.UnmountedDisk, ...]:
         return mounts.find_unmounted_locally(script, str(self.path))
