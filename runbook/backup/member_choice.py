@@ -19,7 +19,7 @@ from runbook.base import untrusted
 from runbook.base.errors import HostLocked, Refused, RepeatCommand
 from runbook.base.pasting import format_command
 from runbook.checks.preflight import client_access, etcd_tools, workspace
-from runbook.cluster import etcd, kubeadm_certificates, tools
+from runbook.cluster import etcd, kubeadm_certificates, open_database, tools
 from runbook.cluster.etcd import EndpointStatus
 from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig
 from runbook.cluster.member_questions import member_list_question, status_question
@@ -272,6 +272,7 @@ def _questions(target: Target) -> dict[str, Command]:
         "status": with_longer_timeout(status_question(target)),
         "members": with_longer_timeout(member_list_question(target)),
         "tls": client_access.handshake_question(target, client_access.candidate_key_pairs(paths)),
+        "database": open_database.can_send_question(target),
         "tidy": read_only_script(TIDY, capture_directory(target)),
         "workspace": read_only_script(workspace.OWNERS_SCRIPT, paths.workspace),
     }
@@ -313,6 +314,9 @@ def _evaluate_answers(target: Target, answers: Mapping[str, Result], inventory: 
         report.why, report.do = _check_certificates(report, answers["certificates"])
         if not report.why:
             _check_etcd(report, parse_member_state(answers["status"]), client_access.parse_handshakes(answers["tls"]))
+    if not report.why and answers["database"].code == open_database.CANNOT_SEND:
+        report.why = open_database.WHY_NO_SNAPSHOT
+        report.do = open_database.advise_on_deleted_database(target)
     optional_tools = ("crictl", "kubectl") if target.plan.runs_as.etcd_unit else ()  # the host may have no API server
     if lack := etcd_tools.find_missing_programs(inventory[:2], (*uploads, *optional_tools)):
         report.warnings.append(str(lack))

@@ -1,4 +1,8 @@
-"""Save a database that exists only in a running etcd. Every command that stops etcd passes :func:`saving_first`."""
+"""A database that exists only in a running etcd.
+
+Every command that stops etcd passes :func:`saving_first`. Backups, repairs and rollbacks pass
+:func:`asking_for_snapshot` before they wait for a snapshot.
+"""
 
 from __future__ import annotations
 
@@ -7,16 +11,21 @@ from dataclasses import replace
 from runbook.base.shell import HIDDEN_DIRECTORIES, Script, load
 from runbook.cluster.commands import guarded
 from runbook.cluster.data_location import OPEN_DATABASES
-from runbook.cluster.ports import peer_port
+from runbook.cluster.ports import client_port, peer_port
+from runbook.hosts.commands import read_only_command
 from runbook.model import data_directories
 from runbook.model.hidden_directories import open_database_prefix
 from runbook.model.ignoring import ignores_any
+from runbook.model.known_answers import ANY_EXIT_CODE
 from runbook.model.step import Command, Target
 
 CHECK = "open-database"
 """The check that `--ignore-check` names to stop etcd although its database cannot be saved."""
 SAVE = Script("open_database.SAVE", OPEN_DATABASES + HIDDEN_DIRECTORIES + load(__file__, "save_open_database"))
-UNLESS_ONLY_OPEN = Script("open_database.UNLESS_ONLY_OPEN", OPEN_DATABASES + load(__file__, "unless_only_open"))
+IF_IT_CAN_SEND = Script("open_database.IF_IT_CAN_SEND", OPEN_DATABASES + load(__file__, "if_it_can_send"))
+CANNOT_SEND = 66
+"""The exit code of that script if etcd's database file is deleted."""
+WHY_NO_SNAPSHOT = "etcd can send no snapshot, because its database file was deleted or replaced while it was running"
 
 
 def saving_first(target: Target, stop: Command) -> Command:
@@ -28,14 +37,29 @@ def saving_first(target: Target, stop: Command) -> Command:
         target.node.paths.wal_dir or f"{data_dir}/member/wal",
         f"{data_directories.hidden_dirs_parent(target)}/{open_database_prefix(target.inputs.run)}",
         str(peer_port(target)),
-        "optional" if ignores_any(target.plan, target.inputs, CHECK) else "",
+        "optional" if is_saving_optional(target) else "",
     )
     return guarded(replace(stop, timeout=max(stop.timeout, target.plan.timeouts.restore)), SAVE, *words)
 
 
-def unless_only_open(target: Target, snapshot: Command) -> Command:
-    """Return the command that takes a snapshot, so that it is skipped if etcd's database has no file any more.
+def is_saving_optional(target: Target) -> bool:
+    """Return True if etcd is stopped although its database cannot be saved."""
+    return ignores_any(target.plan, target.inputs, CHECK)
 
-    etcd opens that file again by its name for a snapshot. If that fails, the client waits until its timeout.
-    """
-    return guarded(snapshot, UNLESS_ONLY_OPEN, data_directories.data_dir_before_swap(target), str(peer_port(target)))
+
+def asking_for_snapshot(target: Target, snapshot: Command, way_out: str) -> Command:
+    """Return the command that takes a snapshot, so that it fails at once if etcd could never send one."""
+    return guarded(snapshot, IF_IT_CAN_SEND, str(client_port(target)), f"{WHY_NO_SNAPSHOT}; {way_out}")
+
+
+def can_send_question(target: Target) -> Command:
+    """Return the read-only question that ends with :data:`CANNOT_SEND` if etcd could never send a snapshot."""
+    return asking_for_snapshot(target, read_only_command("true", answers=ANY_EXIT_CODE), "ask another member")
+
+
+def advise_on_deleted_database(target: Target) -> str:
+    """Return what to do about a member that can send no snapshot."""
+    return (
+        f"do not stop or restart etcd on {target.name}: `runbook triage` shows how to save that database; if the "
+        f"other members have a quorum, a repair with `replace: {target.name}` gives this member a new one"
+    )

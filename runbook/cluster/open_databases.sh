@@ -1,13 +1,13 @@
 # Defines `open_databases PORT`, which prints the links in /proc to the database that the member's etcd has open.
 #
-# PORT is etcd's peer port. Read-only.
+# PORT is etcd's peer port or client port. Read-only.
 # shellcheck disable=SC2016 # the `$` in single quotes is not meant for this shell
 : from must.sh must no_answer
 
 # find ends with 1 if a file is closed meanwhile.
 open_files() { find "$process/fd" "$@" 2> /dev/null || [ $? = 1 ] || no_answer find; }
 open_databases() {
-  # A host may run other etcds. The member is the one that listens on its peer port, in the host's own network.
+  # A host may run other etcds. The member is the one that listens on this port, in the host's own network.
   sockets=$(must awk -v port="$(printf ':%04X$' "$1")" '$4 == "0A" && $2 ~ port { print "socket:[" $10 "]" }' /proc/net/tcp*)
   [ -n "$sockets" ] || return 0
   for process in /proc/[0-9]*; do

@@ -8,7 +8,7 @@ from typing import Any
 from runbook.backup.capture import TIDY
 from runbook.backup.unfinished_run import READ_JOURNAL
 from runbook.checks.preflight import etcd_tools
-from runbook.cluster import key_listing, tools
+from runbook.cluster import key_listing, open_database, tools
 from runbook.model.step import Command, Result, Target
 from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, healthy_answer
@@ -25,7 +25,7 @@ class WithoutPrograms:
             etcd_tools.MISSING_TOOLS_SCRIPT: "crictl\n",
             tools.WHERE_SCRIPT: "etcdctl image 3.5.24 /a\netcdutl image 3.5.24 /b\n",
         }
-        own |= {TIDY: ""}
+        own |= {TIDY: "", open_database.IF_IT_CAN_SEND: ""}
         known = [out for word, out in own.items() if word in asked.argv]
         return Result(0, known[0]) if known else healthy_answer(Target(PLAN, RUN_INPUTS, PLAN.node(host)), asked)
 

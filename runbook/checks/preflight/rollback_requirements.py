@@ -35,7 +35,8 @@ from runbook.checks.surveyed import (
     LookingCheck,
     Surveyed,
 )
-from runbook.cluster import tools
+from runbook.cluster import open_database, ports, tools
+from runbook.cluster.data_location import OPEN_DATABASES
 from runbook.cluster.kept_server import parse_kept_version, version_question
 from runbook.hosts.commands import is_member, read_only_script, ssh_command
 from runbook.model import check_ids, data_directories
@@ -49,7 +50,7 @@ from runbook.survey.facts.machine import FileSystem, reserved_bytes
 
 IDENTITY_SCRIPT = shell("old_data_identity", "way_back.IDENTITY")
 REQUIREMENTS_SCRIPT = Script("way_back.LOOK", tools.FIND + shell("rollback_requirements", "") + "\n" + IDENTITY_SCRIPT)
-FAULT_SCRIPT = shell("old_data_fault", "way_back.FAULT")
+FAULT_SCRIPT = Script("way_back.FAULT", OPEN_DATABASES + shell("old_data_fault", ""))
 NO_DATA = "there is no data"
 """The answer of :data:`FAULT_SCRIPT` for a member with neither a database nor a log."""
 PAGE_CHECK_SECONDS = 60.0
@@ -74,6 +75,7 @@ class WayBack(Surveyed, LookingCheck[SnapshotSizes], id=check_ids.WAY_BACK):
             FAULT_SCRIPT,
             paths.data_dir,
             paths.wal_dir,
+            "" if open_database.is_saving_optional(target) else str(ports.peer_port(target)),
             *tools.early_argv(target, "etcdutl"),
             timeout=PAGE_CHECK_SECONDS,
         )

@@ -1,14 +1,17 @@
 # Prints why a rollback could not read this member's data, or nothing if it could.
 #
-# Arguments: data directory, WAL directory or "", then the etcdutl command. Read-only. etcdutl checks the database's
-# pages, unless a running etcd has locked the file.
+# Arguments: data directory, WAL directory or "", etcd's peer port or "", then the etcdutl command. Read-only. etcdutl
+# checks the database's pages, unless a running etcd has locked the file. With the port, deleted files count if etcd has
+# them open, because save_open_database.sh puts them back.
 : from must.sh must
+: from open_databases.sh is_only_open open_databases
 
 set -u
 data=$1
 wal_dir=${2-}
+port=$3
 db=$data/member/snap/db wal=${wal_dir:-$data/member/wal}
-shift 2
+shift 3
 fault() { echo "$1"; exit 0; }
 bytes() {
   read_file=$1
@@ -18,6 +21,16 @@ bytes() {
 }
 newest=
 for file in "$wal"/*.wal; do [ ! -f "$file" ] || newest=$file; done
+if [ -n "$port" ] && [ -d "$data" ] && [ ! -e "$db" ]; then
+  links=$(open_databases "$port")
+  for link in $links; do
+    is_only_open "$link" "$data" || continue
+    db=$link
+    for file in "${link%/*}"/*; do
+      case $(readlink -- "$file") in *.wal | *".wal (deleted)") newest=${newest:-$file} ;; esac
+    done
+  done
+fi
 [ -s "$db" ] || [ -n "$newest" ] || fault "there is no data"
 [ -s "$db" ] || fault "there is no database"
 [ -n "$newest" ] || fault "there is no write-ahead log"

@@ -85,7 +85,7 @@ def save_discarded_data(target: Target) -> Sequence[Command]:
     return [
         *([remove_outdated] if target.inputs.was_revived else []),
         mark_if_serving,
-        open_database.unless_only_open(target, save),
+        open_database.asking_for_snapshot(target, save, "the step that stops etcd saves that database"),
     ]
 
 

@@ -256,7 +256,7 @@ class FakeHost(Files):
             remote_database.PIECE_SCRIPT: self._piece_of_database,
             pod_scripts.READ_WITH_COPIES: self._both,
             open_database.SAVE: lambda args, out, err: self.program(args[6:], out, err),
-            open_database.UNLESS_ONLY_OPEN: lambda args, out, err: self.program(args[2:], out, err),
+            open_database.IF_IT_CAN_SEND: lambda args, out, err: self.program(args[2:], out, err),
             scripts.WHILE_OPEN: self._once_allowed,
             clients.ONCE_ALLOWED_SCRIPT: self._once_allowed,
             clients.WITHOUT_ETCD_SCRIPT: lambda args, out, err: self.program(args[2:], out, err),

@@ -88,7 +88,7 @@ def _within(place: Place, job: Job) -> Place:
 def _script(action: Action) -> str:
     if isinstance(action, Upload):
         return "upload"
-    guards = (open_database.SAVE, open_database.UNLESS_ONLY_OPEN)
+    guards = (open_database.SAVE, open_database.IF_IT_CAN_SEND)
     scripts = (word for word in action.argv if isinstance(word, Script) and word not in guards)
     return next((script.name for script in scripts), action.unmasked_argv()[0])
 

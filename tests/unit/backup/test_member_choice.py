@@ -14,6 +14,7 @@ from runbook.backup import save
 from runbook.backup.member_choice import choose
 from runbook.base.errors import Refused
 from runbook.checks.preflight import workspace
+from runbook.cluster import open_database
 from runbook.model.step import Result
 from runbook.model.transport import Hosts
 from runbook.stores import catalogue, hold
@@ -81,6 +82,27 @@ def test_the_best_member_is_saved_if_the_members_differ(tmp_path: Path, members:
     assert chosen.target.name in best.split()
     assert sorted(one.target.name for one in (chosen, *chosen.spares)) == best.split()
     assert (chosen.members_differ, usual.members_differ, len(chosen.warnings)) == (True, False, len(usual.warnings) + 1)
+
+
+class WithDeletedDatabases(Differing):
+    def __init__(self, *deleted):
+        super().__init__("9:a 9:a 9:a")
+        self.deleted = deleted
+
+    def _answer(self, host, asked):
+        if host in self.deleted and open_database.IF_IT_CAN_SEND in asked.argv:
+            return Result(open_database.CANNOT_SEND)
+        return super()._answer(host, asked)
+
+
+def test_a_member_whose_database_is_deleted_is_passed_over(tmp_path):
+    chosen = choose(make_backup_plan(tmp_path), WithDeletedDatabases("m2", "m3"), datetime.now(UTC))
+    assert (chosen.target.name, chosen.spares, chosen.unusable) == ("m1", (), 2)
+
+
+def test_a_backup_fails_at_once_if_every_database_is_deleted(tmp_path):
+    with raises_golden(Refused):
+        choose(make_backup_plan(tmp_path), WithDeletedDatabases("m1", "m2", "m3"), datetime.now(UTC))
 
 
 def test_a_difference_that_nobody_refutes_stops_the_pruning(tmp_path: Path) -> None:

@@ -6,10 +6,14 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.checks.preflight.rollback_requirements import NO_DATA, WayBack
 from runbook.cluster import open_database
 from runbook.cluster.data_location import LOOK, parse_location
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, Generation
+from runbook.model.plan import IgnoredCheck
+from runbook.model.repairs import Replace
 from runbook.model.step import Effect, Result, Target
+from runbook.procedures.etcd.repair.members import TakeSnapshot
 from runbook.supervisors.static_pods.supervisor import StaticPods
 from runbook.supervisors.systemd.supervisor import Units
 from tests.support import members as real
@@ -81,11 +85,41 @@ def test_etcd_is_stopped_without_a_copy_only_if_the_check_is_ignored(member):
     assert member.process.wait(10) is not None
 
 
-def test_no_snapshot_is_asked_of_an_etcd_that_could_never_send_it(member):
-    argv = ["sh", "-c", open_database.UNLESS_ONLY_OPEN, "runbook", member.data, find_port(member), "echo", "asked"]
-    assert subprocess.check_output(argv, text=True) == "asked\n"
+def ask_for_snapshot(member):
+    argv = ["sh", "-c", open_database.IF_IT_CAN_SEND, "runbook", find_port(member), "it cannot", "echo", "asked"]
+    result = subprocess.run(argv, check=False, capture_output=True, text=True, timeout=60)
+    return result.returncode, result.stdout, result.stderr
+
+
+@pytest.mark.parametrize("is_replaced", [pytest.param(False, id="deleted"), pytest.param(True, id="replaced")])
+def test_no_snapshot_is_asked_of_an_etcd_that_could_never_send_it(member, is_replaced):
+    assert ask_for_snapshot(member) == (0, "asked\n", "")
     (member.data / "member/snap/db").unlink()
-    assert subprocess.check_output(argv, text=True) == ""
+    if is_replaced:
+        (member.data / "member/snap/db").write_bytes(b"another file")
+    assert ask_for_snapshot(member) == (open_database.CANNOT_SEND, "", "it cannot\n")
+
+
+def test_the_snapshot_of_a_repair_does_not_wait_for_such_an_etcd():
+    save, _ = TakeSnapshot(0, Replace("m2")).do(Target(plan(), RUN_INPUTS, plan().node("m1")))
+    assert open_database.IF_IT_CAN_SEND in save.argv
+
+
+@pytest.mark.parametrize(
+    ("deleted", "ignored", "fault"),
+    [
+        pytest.param("member/snap", (), "", id="the database"),
+        pytest.param("member", (), "", id="with the log"),
+        pytest.param("member", (IgnoredCheck(open_database.CHECK, "no room"),), NO_DATA, id="it need not be saved"),
+        pytest.param("", (), NO_DATA, id="no directory can take it back"),
+    ],
+)
+def test_a_rollback_can_read_a_database_that_the_run_saves(member, deleted, ignored, fault):
+    node = plan().node("m1")
+    node = replace(node, peer_urls=(member.peer,), paths=replace(node.paths, data_dir=str(member.data)))
+    *_, question = WayBack().host_commands(Target(replace(plan(), ignore_checks=ignored), RUN_INPUTS, node))
+    shutil.rmtree(member.data / deleted)
+    assert subprocess.check_output(question.argv, text=True).strip() == fault
 
 
 @pytest.mark.parametrize(

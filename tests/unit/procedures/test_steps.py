@@ -47,7 +47,7 @@ TEXTS = set(all_scripts().values())
 TEXTS |= {'"$@" > /dev/null', clients.ONCE_ALLOWED_SCRIPT, clients.WITHOUT_ETCD_SCRIPT}
 TEXTS |= {
     open_database.SAVE,
-    open_database.UNLESS_ONLY_OPEN,
+    open_database.IF_IT_CAN_SEND,
     tools.RUN_SCRIPT,
     tools.GATHER_SCRIPT,
     tools.WITH_CRICTL_SCRIPT,

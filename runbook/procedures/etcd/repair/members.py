@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from runbook.cluster import ports, repair_files, tools
+from runbook.cluster import open_database, ports, repair_files, tools
 from runbook.cluster.commands import path_in_run_dir, script
 from runbook.model import repair_order
 from runbook.model.reason import LEARNER_DIFFERS, Reason
@@ -48,7 +48,11 @@ class TakeSnapshot(RepairStep, id="TakeSnapshot"):
         file = path_in_run_dir(target, SNAPSHOT_FILE)
         timeout = target.plan.timeouts.restore
         save = Command((*etcd.etcdctl_argv(target, timeout), "snapshot", "save", f"{file}.new"), timeout)
-        return [save, script(scripts.VERIFY_SNAPSHOT, file, *tools.early_argv(target, "etcdutl"), timeout=timeout)]
+        way_out = f"roll this run back, and {open_database.advise_on_deleted_database(target)}"
+        return [
+            open_database.asking_for_snapshot(target, save, way_out),
+            script(scripts.VERIFY_SNAPSHOT, file, *tools.early_argv(target, "etcdutl"), timeout=timeout),
+        ]
 
     def done(self, target: Target) -> Probe:
         query = Command(("test", "-s", path_in_run_dir(target, SNAPSHOT_FILE)), target.plan.timeouts.command)
