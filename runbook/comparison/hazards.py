@@ -235,7 +235,7 @@ VOLUMES_UNCHECKED = Hazard(
     "volumes-unchecked",
     "Volumes",
     row="runbook cannot tell whether these need the reclaim policy Retain: {}",
-    advice="if you have set Retain on one of them since the snapshot, set it again as soon as the API answers",
+    advice="if you have set Retain on one of them, set it again as soon as the API answers",
     is_urgent=True,
     task="runbook could not tell whether these PersistentVolumes need the reclaim policy Retain: {}; set it at once on "
     "each one that you had rescued, or whose claim is missing or being deleted",
@@ -251,7 +251,7 @@ VOLUMES_RETAINED = Hazard(
 JOBS_FINISHED = Hazard(
     "jobs-finished",
     "Protected",
-    row="these keep the record of what they have done since the snapshot, so that they do not repeat it: {}",
+    row="these keep the record of what they have done, so that they do not repeat it: {}",
     advice="no action needed",
     has_several_kinds=True,
 )

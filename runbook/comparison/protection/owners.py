@@ -1,8 +1,8 @@
 """Find the objects that Kubernetes' garbage collector is about to delete, because none of their owners stays.
 
 ``attemptToDeleteItem`` in ``pkg/controller/garbagecollector`` deletes an object once each of its owners is missing, has
-another UID, or waits for its dependents. An owner that is being deleted soon is missing, unless it has the finalizer
-``orphan``, which makes the collector remove the reference instead.
+another UID, or waits for its dependents. An owner that is being deleted soon is missing. If an owner has the finalizer
+``orphan``, the collector removes the reference instead, also if it deletes that owner itself.
 """
 
 from __future__ import annotations
@@ -66,9 +66,9 @@ class Owners:
             raise Refused("an owner cannot be read", reference="object-undecodable")
         if owner is None:
             return True
-        if owner["metadata"].get("deletionTimestamp"):
-            return "orphan" not in (owner["metadata"].get("finalizers") or ())
-        return self.are_all_going(owner, depth - 1)
+        if "orphan" in (owner["metadata"].get("finalizers") or ()):
+            return False
+        return bool(owner["metadata"].get("deletionTimestamp")) or self.are_all_going(owner, depth - 1)
 
     def _read(self, references: Collection[Reference]) -> list[Json]:
         """Read these owners in one pass over the keys, and return those that exist."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 from runbook.base.plain_data import to_plain
@@ -47,7 +48,8 @@ def document(history: RunHistory) -> list[dict[str, Any]]:
 def describe_edits(history: RunHistory) -> list[str]:
     """Return a sentence for each of the first edits that were written, and count the others."""
     written, _ = _split_edits(history)
-    sentences = [printable(describe_edit(edit)) for edit in written[:MAX_ON_SCREEN]]
+    is_rollback = history.generation.is_rollback
+    sentences = [printable(describe_edit(edit, is_rollback=is_rollback)) for edit in written[:MAX_ON_SCREEN]]
     if further := written[MAX_ON_SCREEN:]:
         sentences.append(f"and {plural(len(further), 'more edit')}")
     return sentences
@@ -63,13 +65,15 @@ def list_urgent_tasks(history: RunHistory, api_host: Target | None) -> list[dict
             f"runs a second time; runbook could not examine them: {history.edits.failure}"
         )
         tasks.append(_place_task(AFTER_FAILURE, Task("", why, (("get", "persistentvolumes,jobs", "-A"),)), api_host))
-    return tasks + [_place_task(RUN_CUT_OFF, task_after_edit(edit), api_host) for edit in written if edit.cuts_off_run]
+    task_for = partial(task_after_edit, is_rollback=history.generation.is_rollback)
+    return tasks + [_place_task(RUN_CUT_OFF, task_for(edit), api_host) for edit in written if edit.cuts_off_run]
 
 
 def list_optional_tasks(history: RunHistory, api_host: Target | None) -> list[dict[str, str]]:
     """Return, for each edit that was written, how to undo it or how to run its Job again."""
     written, _ = _split_edits(history)
-    return [_place_task(AFTER_EDIT, task_after_edit(edit), api_host) for edit in written if not edit.cuts_off_run]
+    task_for = partial(task_after_edit, is_rollback=history.generation.is_rollback)
+    return [_place_task(AFTER_EDIT, task_for(edit), api_host) for edit in written if not edit.cuts_off_run]
 
 
 def shorten_for_screen(tasks: Sequence[dict[str, str]], run_id: str) -> list[dict[str, str]]:

@@ -280,6 +280,12 @@ def owner(kind, uid="", **metadata):
         pytest.param(["StatefulSet"], owner("StatefulSet", "new"), True, id="created again"),
         pytest.param(["StatefulSet"], owner("StatefulSet", **DELETED), True, id="being deleted"),
         pytest.param(["StatefulSet"], owner("StatefulSet", **DELETED, finalizers=["orphan"]), False, id="orphaning"),
+        pytest.param(
+            ["StatefulSet"],
+            owner("StatefulSet", **owned_by("Cluster"), finalizers=["orphan"]),
+            False,
+            id="it will orphan when it is collected",
+        ),
         pytest.param(["StatefulSet", "Pod"], owner("Pod"), False, id="one of two stays"),
         pytest.param(["StatefulSet"], owner("StatefulSet", **owned_by("Cluster")), True, id="its own owner is gone"),
         pytest.param(

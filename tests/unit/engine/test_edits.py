@@ -214,6 +214,16 @@ def test_a_late_rollback_makes_the_edits(restored):
     assert [edit["name"] for edit in edit_tasks.document(replay(restored.lines)) if edit["written"]] == ["disk", "pay"]
 
 
+def test_the_edits_of_a_late_rollback_speak_of_no_snapshot_and_no_restore(restored):
+    restored.session("backward")
+    history = replay(restored.lines)
+    tasks = edit_tasks.list_optional_tasks(history, None)
+    text = " ".join([*edit_tasks.describe_edits(history), *(f"{task['when']}: {task['why']}" for task in tasks)])
+    assert "the rollback has set Retain" in text
+    assert "snapshot" not in text
+    assert "restore" not in text
+
+
 def test_a_return_to_the_restored_data_makes_its_own_edits(restored):
     restored.session("backward")
     restored.edits = choose(BEFORE, {**SINCE, JOB: job(RUNNING)}).packed
