@@ -33,6 +33,7 @@ spec:
     signedBy: []                # the public key (ssh-ed25519 …) that matches spec.sign in the backup plan
     allowMissingTrailer: false  # true only for a raw copy of member/snap/db, which has no checksum at its end
     store: {endpoint: "", region: "", addressing: path}  # for an object store; "" means from the environment
+    forkStore: {url: ""}        # your store, if `from` is elsewhere: it gets the record of the restore; keys as in store
     identityFile: ""            # file on your machine that decrypts the snapshot: age identities, or an SSH private
                                 # key; RUNBOOK_AGE_IDENTITY overrides it; default: none
     # If other copies have writes that this source lacks, triage lists them here, and the run warns you about them:

@@ -22,6 +22,7 @@ from runbook.model.plan_keys import values_by_field
 from runbook.model.recovery_url import is_salvage, snapshot_part
 from runbook.model.snapshot_url import LATEST, is_store_reference, parse_reference, split_off_unsigned
 from runbook.planfile import load as planfile
+from runbook.planfile.backup import store_as_plan_values
 from runbook.planfile.formats import check_token
 from runbook.planfile.sources import absolute_local_path
 from runbook.stores import known_location
@@ -123,7 +124,7 @@ class Origin:
         verify["checks"] = place_commands(draft, self.plan, "check", verify.get("checks", ()))
         draft.kept["verify"] = {key: value for key, value in verify.items() if value != []}
         draft.kept["steps"] = place_commands(draft, self.plan, "step", spec.get("steps", ()))
-        draft.kept["snapshot"] = self._keep_snapshot_settings(draft)
+        draft.kept["snapshot"] = self._keep_snapshot_settings(draft) | self._keep_store(draft)
         self._keep_token(draft)
         self._warn_of_added_log(draft)
         if spec.get("cluster", {}).get("bumpRevision", 0) > draft.bump:  # the team may know of higher revisions
@@ -192,6 +193,14 @@ class Origin:
             nodes[:] = [
                 replace(node, paths=replace(node.paths, workspace=workspaces.get(node.host, common))) for node in nodes
             ]
+
+    def _keep_store(self, draft: Draft) -> Values:
+        """Return the key that names the team's store, unless the draft's source is in that store."""
+        store = self.plan.store_of_backups
+        file = snapshot_part(draft.source.url)
+        if not store or (is_store_reference(file) and parse_reference(file).store_url == store.url):
+            return {}
+        return {"forkStore": store_as_plan_values(store)}
 
     def _keep_snapshot_settings(self, draft: Draft) -> Values:
         """Return the keys of ``spec.snapshot`` that apply to the draft's source."""

@@ -672,9 +672,14 @@ class RestorePlan(Plan):
     steps: tuple[OwnStep, ...] = ()
     endpoint: str = ""
     own_store: StoreLocation | None = field(default=None, compare=False)
-    """The store that the plan's file names, if ``--snapshot`` has replaced its source. Only the journal keeps it."""
+    """``spec.snapshot.forkStore``, or else the store of the source that ``--snapshot`` has replaced."""
     forks: Forks = field(default=NO_FORKS, compare=False)
     """Before ``?latest`` chooses: the forks that this machine and the hosts have on record."""
+
+    @property
+    def store_of_backups(self) -> StoreLocation | None:
+        """The store in which the team keeps its backups, whatever this restore's source is."""
+        return self.own_store or (self.snapshot.base or self.snapshot).store
 
     @property
     def uses_new_directory(self) -> bool:

@@ -119,7 +119,9 @@ def _build_restore_plan(cluster_plan: Plan, spec: Values, base: Path) -> Restore
     snapshot_values = dict(spec["snapshot"])
     newer_copies = snapshot_values.pop("newerCopies", ())
     older_copies = snapshot_values.pop("olderCopies", ())
+    fork_store = snapshot_values.pop("forkStore", {})
     restore_fields |= {
+        "own_store": StoreLocation(**fork_store) if fork_store.get("url") else None,
         "cluster": Cluster(**cluster_fields, bump_may_grow="bump_revision" not in cluster_fields),
         "readdress": tuple(Move(**values_by_field(Move, move)) for move in moves),
         "endpoint": spec.get("endpoint", ""),

@@ -322,6 +322,7 @@ FORMATS: dict[str, Format] = {
     "revisions-or-empty": Format('revisions and ranges, such as 7-9,12; "" for none', or_empty(_check_revisions)),
     "numbered-change": Format("NUMBER: WHAT", _check_numbered_change),
     "source-or-empty": Format('a file, or a URL as in spec.snapshot.from; "" for none', or_empty(check_snapshot_url)),
+    "store-url-or-empty": Format('a store, such as s3://BUCKET/PREFIX; "" for none', or_empty(check_store_url)),
     "endpoint-or-empty": Format('https://HOST:PORT or http://HOST:PORT; "" for none', or_empty(check_endpoint_url)),
     "region-or-empty": Format('letters, digits and -; "" for none', or_empty(build_word_check(r"A-Za-z0-9\-", 63))),
     "kms-key-or-empty": Format(

@@ -115,13 +115,12 @@ def load_with_warnings(
 
 
 def _find_own_store(data: bytes, path: Path, base: Path | None) -> StoreLocation | None:
-    """Return the store of the source that a plan's text names. A plan may be valid only with ``--snapshot``."""
+    """Return the store of backups that a plan's text names. A plan may be valid only with ``--snapshot``."""
     try:
         values, _ = _validate_plan(data, path, RESTORE, started=True)
-        source = _build_at(values, path, data, base).as_restore.snapshot
+        return _build_at(values, path, data, base).as_restore.store_of_backups
     except PlanErrors:
         return None
-    return (source.base or source).store
 
 
 def load_backup(path: Path) -> tuple[Backup, tuple[Problem, ...]]:

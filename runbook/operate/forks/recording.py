@@ -62,7 +62,7 @@ class ForkRecorder:
 
 
 def _list_stores(plan: Plan, history: RunHistory) -> list[StoreLocation]:
-    """Return the store of the run's source, and the one whose place ``--snapshot`` has taken."""
+    """Return the store of the run's source, and the plan's own store of backups."""
     source = plan.as_restore.snapshot
     stores = [(source.base or source).store]
     with contextlib.suppress(ParseError):  # a journal may have come from a host

@@ -401,6 +401,23 @@ def test_an_undelete_requires_the_signature_of_the_teams_plan(team):
     assert load(Path(way.plan), repairs=True).signed_by == (SIGNER,)
 
 
+@pytest.mark.parametrize("source", ["member://m1", "file:///srv/etcd.db", "s3://others/prod?latest"])
+def test_a_restore_from_elsewhere_records_its_fork_in_the_teams_store(team, source):
+    access = {"endpoint": "http://127.0.0.1:9", "region": "eu-1", "addressing": "host"}
+    team.write(snapshot={"from": "s3://backups/prod?latest", "store": access})
+    store = load(team.file).as_restore.snapshot.base.store
+    written = Path(team.restore(source=source).plan)
+    assert load(written).as_restore.own_store == store
+    assert load_with_warnings(written, snapshot="member://m2")[0].own_store == store
+
+    team.file.write_text(written.read_text())
+    assert load(Path(team.restore(source="member://m2").plan)).as_restore.own_store == store
+
+
+def test_a_restore_from_the_teams_store_names_that_store_once(team):
+    assert "forkStore" not in Path(team.restore().plan).read_text()
+
+
 def test_a_signature_stays_required_or_its_lack_is_named(team):
     team.write(snapshot={"from": STORE, "require": "signed", "signedBy": [SIGNER]})
     assert load(Path(team.restore().plan)).as_restore.snapshot.base.signed_by == (SIGNER,)
