@@ -12,7 +12,6 @@ from runbook.base.shell import HIDDEN_DIRECTORIES, Script, load
 from runbook.cluster.commands import guarded
 from runbook.cluster.data_location import OPEN_DATABASES
 from runbook.cluster.ports import client_port, peer_port
-from runbook.hosts.commands import read_only_command
 from runbook.model import data_directories
 from runbook.model.hidden_directories import open_database_prefix
 from runbook.model.ignoring import ignores_any
@@ -54,7 +53,9 @@ def asking_for_snapshot(target: Target, snapshot: Command, way_out: str) -> Comm
 
 def can_send_question(target: Target) -> Command:
     """Return the read-only question that ends with :data:`CANNOT_SEND` if etcd could never send a snapshot."""
-    return asking_for_snapshot(target, read_only_command("true", answers=ANY_EXIT_CODE), "ask another member")
+    return asking_for_snapshot(
+        target, Command(("true",), 30, changes=False, answers=ANY_EXIT_CODE), "ask another member"
+    )
 
 
 def advise_on_deleted_database(target: Target) -> str:
