@@ -18,7 +18,7 @@ from runbook.base.pasting import format_command
 from runbook.model.command_lines import adopt_command
 from runbook.model.run_status import RunStatus
 from runbook.planfile import load as planfile
-from runbook.runs.run_history import SNAPSHOT_GIVEN
+from runbook.runs.run_history import SNAPSHOT_GIVEN, SNAPSHOT_OPTION
 
 if TYPE_CHECKING:
     from runbook.model.plan import Node
@@ -35,7 +35,8 @@ def plan_arguments(history: RunHistory) -> str:
     """Return the quoted path of the plan, and the run's ``--snapshot`` if it had one, for starting a new run."""
     if not history.header.get(SNAPSHOT_GIVEN):
         return quoted_plan_path(history)
-    return f"{quoted_plan_path(history)} --snapshot {shlex.quote(str(history.header.get('snapshot')))}"
+    source = str(history.header.get(SNAPSHOT_OPTION) or history.header.get("snapshot"))
+    return format_command(t"{quoted_plan_path(history):shell} --snapshot {source}")
 
 
 def missing_plan_advice(run: Run, history: RunHistory) -> tuple[str, ...]:

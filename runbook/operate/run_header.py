@@ -22,6 +22,7 @@ from runbook.runs.run_history import (
     OWN_STORE,
     RECOVERED,
     SNAPSHOT_GIVEN,
+    SNAPSHOT_OPTION,
     SNAPSHOT_STAMP,
     STORE_SNAPSHOT_URL_FIELD,
 )
@@ -100,6 +101,7 @@ def _snapshot_fields(plan: Plan) -> dict[str, object]:
         fields[PROTECTS] = True
     if plan.snapshot_option:
         fields[SNAPSHOT_GIVEN] = True
+        fields[SNAPSHOT_OPTION] = plan.snapshot_option
     if plan.own_store:
         fields[OWN_STORE] = to_plain(plan.own_store)
     if plan.snapshot.store:

@@ -442,3 +442,13 @@ def test_an_adoption_while_no_host_answers(tmp_path, monkeypatch):
         host.reachable = True
     follow(team, refused)
     assert history().pause
+
+
+def test_the_run_that_a_refusal_advises_keeps_the_checks_of_its_source(responder):
+    """Without `check=`, the named file would count as a person's choice, and those checks would be lifted."""
+    source = "file:///s.db?check=backups-cluster"
+    responder.findings["preflight"].append(NOT_READY)
+    refused = refuse(responder, "checks-failed", *run_words(responder, "--snapshot", source))
+    assert refused.next
+    for advice in refused.next:
+        assert source in shlex.split(advice.command)
