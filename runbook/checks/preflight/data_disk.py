@@ -69,7 +69,7 @@ class DataDisk(Check, id="DataDisk"):
 
 
 class OpenDatabase(Check, id="OpenDatabase"):
-    """A database that exists only in a running etcd can be saved before that etcd is stopped."""
+    """A deleted database that etcd still has open can be saved."""
 
     rank = Rank.DATA
     advice = "Free space on the disk of etcd's data directory. Do not stop or restart etcd meanwhile."

@@ -22,7 +22,7 @@ from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.services import ETCD
 from runbook.model.step import EMPTY_PROBE, Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import new_directory, scripts
-from runbook.stores import fork_records
+lazy from runbook.stores import fork_records
 
 DATA_OUTPUT_DIR, WAL_OUTPUT_DIR = "/proc/self/fd/7/data", "/proc/self/fd/8/data"
 """Output directories of etcdutl. ``scripts.RESTORE`` holds them open, so that replacing them by name has no effect."""

@@ -244,7 +244,7 @@ def test_a_run_is_selected_by_its_id_and_an_exact_id_beats_a_prefix() -> None:
     with pytest.raises(UsageError) as caught:
         run_selection.select_run("prod-20260409t140000z-3f2a", "finish")
     assert not any("finish" in command for command in caught.value.next), "another run is not what was meant"
-    assert "runbook adopt --host [user@]HOST --run prod-20260409t140000z-3f2a" in caught.value.next[0]
+    assert "runbook adopt --host HOST --run prod-20260409t140000z-3f2a" in caught.value.next[0]
 
 
 def test_a_prefix_that_fits_several_offers_those_for_which_the_command_can_work() -> None:
