@@ -8,13 +8,13 @@ from itertools import takewhile
 from typing import NamedTuple
 
 from runbook.base.errors import RunbookError
-from runbook.checks.preflight.earlier_restores import SNAPSHOT_REVISION, list_earlier_restores
 from runbook.comparison.summary import NO_NAMESPACE, OTHER_NAMESPACES
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.runs.grown_bump import journalled_numbers
 from runbook.runs.run_history import RunHistory
 from runbook.view.report import data_loss
+lazy from runbook.checks.preflight.earlier_restores import SNAPSHOT_REVISION, list_earlier_restores
 
 
 class LostWork(NamedTuple):
