@@ -19,7 +19,7 @@ from runbook.undelete.parcel import ParcelNote
 from runbook.undelete.selection import ReadObject
 
 READ_THE_OLD_OBJECT = "to get an object's old content, read it from the saved copy with `runbook snapshot extract`"
-_DATA_KINDS = {
+DATA_KINDS = {
     CLAIM: "persistentvolumeclaims",
     VOLUME: "persistentvolumes",
     NAMESPACE: "namespaces",
@@ -40,7 +40,7 @@ _MAX_OBJECTS_TO_DELETE = 2000
 
 def holds_data(kind: str) -> bool:
     """Return True for a kind, with its group, whose objects must never be deleted on runbook's advice."""
-    return kind in _DATA_KINDS
+    return kind in DATA_KINDS
 
 
 def find_owner_uids(holders: Iterable[Json], find_owners: Callable[[Sequence[Json]], Iterable[Json]]) -> set[str]:
@@ -73,7 +73,7 @@ def advise_on_refused(refused: Iterable[ObjectId]) -> str:
     if plain := list_briefly(name for name in refused if name.kind in _PLAIN_KINDS):
         advice += (
             f". An immutable object cannot be updated: if that applies to {plain}, delete it yourself, and revert it "
-            "by its name and without --through"
+            "by its name, with --to and without --through or --change"
         )
     return advice
 
@@ -85,7 +85,7 @@ def describe_new_objects(
     if not new:
         return
     try:
-        holders = (read(now, key).body for key in now.live if kind_of(key) in _DATA_KINDS.values())
+        holders = (read(now, key).body for key in now.live if kind_of(key) in DATA_KINDS.values())
         owner_uids = find_owner_uids(holders, lambda references: _read_owners(references, now, read))
     except Refused:  # any object may own what cannot be read
         owner_uids = {body["metadata"].get("uid") for body in new if id_of(body).kind not in _PLAIN_KINDS}

@@ -54,6 +54,11 @@ def parse_record_key(key: bytes) -> tuple[Release, int] | None:
     return (Release(namespace, match[1]), int(match[2])) if match and kind in _RECORD_KINDS else None
 
 
+def is_record_name(name: str) -> bool:
+    """Return True for the name of a record. A record has the release's Secrets, also if it is a ConfigMap."""
+    return bool(_RECORD_NAME.fullmatch(name))
+
+
 def release_of_record(key: bytes) -> Release | None:
     """Return the release whose record has this key; None for any other key."""
     parsed = parse_record_key(key)

@@ -13,11 +13,12 @@ from functools import cached_property
 
 from runbook.base.errors import Refused
 from runbook.base.pasting import format_command
-from runbook.etcd_files.format.object_names import parts_of
+from runbook.etcd_files.format.object_names import kind_of, parts_of
+from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.index import Index, label
 from runbook.model import deployment_tools
-from runbook.undelete import content, deletion_advice, helm, note_ids, roles, selection
+from runbook.undelete import content, deletion_advice, erasure, helm, note_ids, roles, selection
 from runbook.undelete.helm import Record, RecordError, Release
 from runbook.undelete.item import id_of, list_briefly
 from runbook.undelete.kept_fields import describe_field
@@ -28,6 +29,7 @@ _CANNOT_GO_BACK = (note_ids.SIZE_KEPT, note_ids.VERSIONS_KEPT, note_ids.NOT_SCAL
 """With the earlier value of such a field, the next upgrade would fail, or would endanger data."""
 _RUN_BY_PEOPLE = (deployment_tools.HELM, "Terraform", "Pulumi", "kubectl", "runbook")
 """Any other writer of a record is a controller, which would deploy its own values again."""
+_KINDS_WITH_DATA = (*deletion_advice.DATA_KINDS.values(), "statefulsets")
 _FLUX_LABEL = "helm.toolkit.fluxcd.io/name"
 
 
@@ -247,7 +249,29 @@ class _ReleaseReverter:
     def _may_rollback_erase_data(self, upgrade: _Upgrade) -> bool:
         created = (body for body in self._reversal.new if helm.release_of_object(body) == upgrade.release)
         has_new_data = any(deletion_advice.takes_data_along(body, ()) for body in created)
-        return has_new_data or any(self._describe_lasting_fields(upgrade.release))
+        has_lasting_fields = any(self._describe_lasting_fields(upgrade.release))
+        return has_new_data or has_lasting_fields or upgrade.release in self._releases_with_data_at_stake
+
+    @cached_property
+    def _releases_with_data_at_stake(self) -> set[Release]:
+        """Helm takes all objects of a release back, also the conflicts and those that the revert does not select."""
+        states = self._states
+        releases = set()
+        for key in states.now.live:
+            if kind_of(key) not in _KINDS_WITH_DATA:
+                continue
+            now = selection.read_or_empty(self._read, states.now, key)
+            if not (release := helm.release_of_object(now)):
+                continue
+            earlier = selection.read_or_empty(self._read, states.wanted, key)
+            if "kind" not in earlier:
+                is_at_stake = deletion_advice.takes_data_along(now, ())
+            else:
+                paths = (path for path, _ in erasure.find_protected_fields(earlier, now))
+                is_at_stake = any(field_at(earlier, path) != field_at(now, path) for path in paths)
+            if is_at_stake:
+                releases.add(release)
+        return releases
 
     def _advise_values(self, upgrade: _Upgrade, why: str, do: str) -> None:
         self._add_task(upgrade, why, f"{do}. This command shows the earlier values", _format_reading("values", upgrade))

@@ -11,6 +11,7 @@ from runbook.etcd_files.objects.comparison import ObjectChange, find_differences
 from runbook.model.plan import Plan
 from runbook.undelete import cluster_objects, parcel, updates
 from runbook.undelete.content import content_of
+from runbook.undelete.helm import is_record_name
 from runbook.undelete.item import UPDATE
 from runbook.view.objects import format_change
 
@@ -48,6 +49,6 @@ def _format_updates(packed: bytes) -> Iterator[list[str]]:
     """Yield the lines of each updated object. The first line is its name."""
     for both_versions in batched(parcel.read_update_lines(packed), 2, strict=True):
         (update,) = updates.parse_updates(both_versions)
-        is_secret = update.id.kind == "Secret"
+        is_secret = update.id.kind == "Secret" or is_record_name(update.id.name)
         fields = find_differences(content_of(update.replaced), content_of(update.request), masks=is_secret)
         yield list(format_change(ObjectChange(str(update.id), fields)))

@@ -7,6 +7,7 @@ import json
 import pytest
 
 from runbook.undelete import note_ids, parcel, updates
+from runbook.view.preview.reverted_fields import _format_updates
 from tests.support.deleted_shop import SHOP, make_object
 from tests.unit.undelete.test_revert import find_note, list_work, mark_revision, select
 
@@ -97,7 +98,8 @@ def test_a_narrower_selection_from_the_saved_copy_still_knows_the_release(world)
     select(world, before, through=through)
     world.compact()
     assert list_added(select(world, before, through=through))
-    assert [task.command for task in list_tasks(select(world, before, "cm/shop/prices", through=through))] == [ROLLBACK]
+    (task,) = list_tasks(select(world, before, "cm/shop/prices", through=through))
+    assert task.command == GET_VALUES  # the copy lacks the unchanged claim, so the upgrade may have created it
 
 
 @pytest.mark.parametrize(
@@ -161,3 +163,31 @@ def test_the_verification_can_tell_which_objects_the_new_revision_covers(world):
     before, through = upgrade(world)
     items = parcel.read_changed_items(select(world, before, through=through))
     assert {item.id.name for item in items if item.is_in_reverted_release} == {"prices", "texts"}
+
+
+def test_helm_rollback_is_not_advised_if_it_would_delete_a_claim_outside_the_selection(world):
+    before, _ = upgrade(world)
+    world.put(make_object("PersistentVolumeClaim", "uploads", {**MARKS, "uid": "uploads"}, spec={}))
+    packed = select(world, before, "configmap/shop/prices", through=mark_revision(world))
+    assert [task.command for task in list_tasks(packed)] == [GET_VALUES]
+
+
+def test_helm_rollback_is_not_advised_if_it_would_scale_down_a_conflict_that_deletes_its_claims(world):
+    def make_stateful_set(replicas, seconds):
+        spec = {"replicas": replicas, "minReadySeconds": seconds}
+        spec["persistentVolumeClaimRetentionPolicy"] = {"whenScaled": "Delete"}
+        return make_object("StatefulSet", "db", {**MARKS, "uid": "db"}, spec=spec)
+
+    world.put(make_stateful_set(1, 1))
+    before, _ = upgrade(world)
+    world.put(make_stateful_set(3, 2))
+    through = mark_revision(world)
+    world.put(make_stateful_set(3, 3))
+    assert [task.command for task in list_tasks(select(world, before, through=through))] == [GET_VALUES]
+
+
+def test_the_differences_do_not_show_a_record_in_a_config_map_because_it_has_the_secrets(world):
+    before, through = upgrade(world, kind="ConfigMap")
+    shown = "\n".join(line for lines in _format_updates(select(world, before, through=through)) for line in lines)
+    assert "data.release" in shown
+    assert "H4sI" not in shown  # gzip in base64
