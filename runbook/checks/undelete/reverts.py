@@ -31,8 +31,8 @@ _MAX_NAMES = 2000
 """Of each finding, in the journal."""
 _PARTIAL_FIRST = "to revert all other objects, add --partial, or set `partial: true` in the plan"
 _RESOLVE_CONFLICT = (
-    "correct these objects by hand; to overwrite one instead, close this run, and then revert the object by its name "
-    "and without --through"
+    "correct these objects by hand; to overwrite one instead, close this run, and then revert the object by its name, "
+    "with --to and without --through or --change"
 )
 
 

@@ -35,6 +35,8 @@ from runbook.undelete.parcel import ParcelNote
 from runbook.undelete.reversal import Reversal, ReversalFinder, States
 from runbook.undelete.revert_copy import EXPECTED, UNWANTED, WANTED, RevertCopy
 
+_BINDINGS = ("rolebindings", "clusterrolebindings")
+
 
 @dataclass(frozen=True)
 class _State:
@@ -279,7 +281,7 @@ class RevertReader:
 
     def _describe_unseen(self, reversal: Reversal, states: States) -> Iterator[ParcelNote]:
         """Yield a warning if access comes back although etcd has forgotten what became of it after the mistake."""
-        bindings = [label(key) for key in reversal.deleted if kind_of(key) in ("rolebindings", "clusterrolebindings")]
+        bindings = [label(key) for key in reversal.deleted if kind_of(key) in _BINDINGS]
         if not bindings or states.is_after_restore or not states.has_end:
             return
         if self._sources.open_history(MEMBERS_URL, self._entry).database.compacted() > states.expected.revision:
@@ -323,13 +325,15 @@ class RevertReader:
 
 
 def _was_created_again(key: bytes, history: DeletionHistory, expected: Index, revision: int = 0) -> bool:
-    """Return True if somebody has created an object since the mistake. A run that was rolled back does not count.
+    """Return True if somebody has created an object since the mistake.
 
+    What a run has created does not count, so that a revert can be repeated after its rollback. But a binding does,
+    because etcd does not show whether a rollback has deleted it, or somebody has revoked it.
     ``revision`` is the mistake's last write of this object, if that is known.
     """
     for value in history.list_creations_after(key, revision or expected.revision, exists=key in expected.live):
         with contextlib.suppress(Refused):
-            if managers.is_pending(decode(value).body):
+            if kind_of(key) not in _BINDINGS and managers.is_pending(decode(value).body):
                 continue
         return True
     return False

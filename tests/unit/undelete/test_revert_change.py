@@ -170,3 +170,14 @@ def test_the_command_writes_a_plan_with_the_revisions_and_names_the_revocation(s
     note = find_note(packed, "unattributed-changes")
     assert "configmaps/shop/access" in note.saw
     assert f"--change {revoked}" in note.do
+
+
+@pytest.mark.parametrize(("kind", "work"), [("RoleBinding", "conflict"), ("ConfigMap", "create")])
+def test_access_that_was_revoked_after_a_revert_does_not_come_back_with_the_same_revert(shop, kind, work):
+    shop.put(make_object(kind, "contractor", {"uid": "first"}))
+    shop.delete(make_object(kind, "contractor"))
+    own = [mark_revision(shop)]
+    by_runbook = [{"manager": "runbook", "operation": "Update"}]
+    shop.put(make_object(kind, "contractor", {"uid": "second", "managedFields": by_runbook}))
+    shop.delete(make_object(kind, "contractor"))
+    assert list_work(select_change(shop, own)) == {"contractor": work}
