@@ -113,7 +113,8 @@ def verify(source: SnapshotRequest, tell: Tell, token: ServerToken | None = None
     reference = SnapshotReference(source.location.url, latest="verified") if source.is_plan else parse_argument(source)
     with translating_errors_for(reference.store_url if source.is_plan else argument, source.list_command()):
         store = source.open_store(reference.store_url)
-        base = find_followed_base(store, source.cluster, tell) if source.is_plan else None
+        members = source.hosts.members if source.hosts else ()
+        base = find_followed_base(store, source.cluster, members, tell) if source.is_plan else None
         if base:
             reference = SnapshotReference(reference.store_url, base.sidecar.name)
         snapshot = select(store, reference, source.cluster, tell)

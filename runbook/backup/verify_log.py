@@ -12,7 +12,8 @@ from runbook.base.errors import Refused
 from runbook.base.text import format_timestamp, plural
 from runbook.members.followed import restoring
 from runbook.members.recovery.moment import rfc3339
-from runbook.model.plan import Recovery
+from runbook.model.fork import Forks
+from runbook.model.plan import Node, Recovery
 from runbook.stores.base import Store
 
 
@@ -30,9 +31,12 @@ class VerifiedLog:
         return f"its log is intact: {count}, up to revision {self.revision} at {format_timestamp(self.end)}"
 
 
-def find_followed_base(store: Store, cluster: str, tell: Callable[[str], None]) -> restoring.BaseSnapshot | None:
+def find_followed_base(
+    store: Store, cluster: str, members: Sequence[Node], tell: Callable[[str], None]
+) -> restoring.BaseSnapshot | None:
     """Return the snapshot whose log ``?latest`` restores; None if it takes no log. Raises StoreTrouble."""
-    base = next(restoring.find_bases_of_any_tool(store, cluster, ""))
+    known = Forks.for_members(node.peer_urls for node in members)
+    base = next(restoring.find_bases_of_any_tool(store, cluster, "", known=known))
     if not base.segments:
         return None
     for warning in base.warnings:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import subprocess
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
@@ -15,11 +16,12 @@ from runbook.backup.arguments import StoreArgument
 from runbook.backup.follow import service
 from runbook.backup.follow.plan_file import PlanChanged, WatchedPlanFile
 from runbook.base.errors import Refused
+from runbook.base.sshsig import load_key
 from runbook.model.backup_plan import Schedule
 from runbook.model.step import Result
 from runbook.stores import hold
 from runbook.stores.base import FULL, StoreTrouble
-from runbook.stores.sidecar import SUFFIX, is_name
+from runbook.stores.sidecar import SUFFIX, is_name, with_signature
 from tests.support.backup_members import Differing, LockedMembers
 from tests.support.backup_plan import NODES, make_backup_plan
 from tests.support.memory_store import MemoryStore
@@ -112,6 +114,22 @@ def test_each_command_keeps_a_log_for_follow_keep_and_no_longer(site, command):
     assert expired not in site.store.files
     assert {base.name, *young} <= set(site.store.files)
     assert site.count() == 2
+
+
+def test_with_a_wrong_key_save_stores_and_prunes_but_no_metric_reports_success(site):
+    for name in ("right", "wrong"):
+        subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", site.home / name], check=True)
+    trusted = with_signature(site.old[1], load_key(site.home / "right"))
+    site.store.write(trusted.name + SUFFIX, [trusted.to_json().encode()], overwrite=True)
+    site.write_plan(sign="wrong", signedBy=[(site.home / "right.pub").read_text().strip()])
+    with pytest.raises(Refused) as raised:
+        site.save()
+    assert raised.value.reference == "signing-key-untrusted"
+    assert [old.name in site.store.files for old in site.old] == [False, True, False]
+    assert site.count() == 2
+    assert site.metric("last_run_success") == 0
+    assert site.metric("restorable_timestamp_seconds") == 0
+    assert not site.metric("last_success_timestamp_seconds")
 
 
 def two_logs(site, **facts):

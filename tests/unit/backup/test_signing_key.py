@@ -13,13 +13,18 @@ from runbook.backup.schedule.cronjob import plan_for_pod
 from runbook.backup.signing import Signing
 from runbook.base.sshsig import load_key
 from runbook.cli.main import cli
+from runbook.drill.record import DrillRecord
+from runbook.drill.snapshot import obtain
+from runbook.model.drill_plan import Drill
+from runbook.model.plan import StoreLocation
 from runbook.model.retention import RetentionCounts
 from runbook.stores import catalogue
 from runbook.stores.sidecar import StoredBundle, with_signature
 from tests.support.backup_plan import make_backup_plan
-from tests.support.forks import make_fork, write_record
+from tests.support.forks import BUMP, make_fork, write_record
 from tests.support.shipped_logs import History
-from tests.support.store import REVISION
+from tests.support.snapshot_file import keyspace, snapshot
+from tests.support.store import IDENTITY, REVISION
 
 
 @pytest.fixture
@@ -65,6 +70,32 @@ def test_the_check_fails_if_an_unconfirmed_record_would_block_the_restore(histor
     history.save(1, revision=REVISION + 9)
     write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
     assert history.json(make_plan(history, "key").file, "--max-age=9h", code=3)["restorable"] is None
+
+
+def test_verify_fails_if_an_unconfirmed_record_would_block_the_restore(history, monkeypatch):
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(history.home / "age"))
+    history.save(3)
+    history.save(1, revision=REVISION + 9)
+    write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
+    words = ["snapshot", "verify", str(make_plan(history, "key").file), "--output=json"]
+    assert json.loads(CliRunner().invoke(cli, words).stdout).get("reference") == "snapshot-not-signed"
+    restored = snapshot(keyspace([(REVISION + BUMP, b"/registry/configmaps/default/new", b"v")]))
+    newer = history.shelf.put(restored, hours=0.1, now=history.now)
+    history.shelf.write(with_signature(replace(newer, revision=REVISION + BUMP), history.key))
+    done = CliRunner().invoke(cli, words)
+    assert json.loads(done.stdout).get("name") == newer.name, done.output
+
+
+@pytest.mark.parametrize("follow", [False, True], ids=["snapshot", "with the log"])
+def test_a_drill_passes_over_a_snapshot_that_was_given_up(history, follow):
+    kept = history.save(3)
+    history.ship(history.save(1, revision=REVISION + 9), [0.9], start=REVISION + 9)
+    write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
+    drill = Drill(StoreLocation(history.shelf.url), "prod", follow=follow, require_log=False)
+    record = DrillRecord(print)
+    obtain(drill, history.shelf.store, [IDENTITY], history.home, record)
+    assert record.snapshot["name"] == kept.name
+    assert record.rpo >= 3 * 3600
 
 
 def test_pruning_keeps_the_newest_trusted_snapshot_with_its_log_and_the_newest_trusted_bundle(history):
