@@ -27,6 +27,7 @@ READERS = {
     "survey/logs.py": "etcd and Kubernetes",
     "cluster/admission.py": "kube-apiserver",
     "survey/collectors/api.py": "kubectl",
+    "survey/collectors/damaged_objects.py": "kube-apiserver",
     "survey/collectors/nodes.py": "kube-apiserver",
     "cluster/etcd.py": "etcd",
     "diagnose/collect.py": "the mark that a script leaves where it cuts a log",

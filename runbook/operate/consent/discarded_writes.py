@@ -53,7 +53,7 @@ class DiscardedWrites:
         summary = summarize(self.objects or Changes())
         if not (effects := describe_effects(summary)):
             return {}
-        return {"changes": f"{effects}: {first_names(summary)}", "namespaces": summary["namespaces"]}
+        return {"changes": f"{effects} ({first_names(summary)})", "namespaces": summary["namespaces"]}
 
     def describe(self) -> str:
         """Return the sentences for the question."""

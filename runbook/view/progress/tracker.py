@@ -460,7 +460,7 @@ class Tracker:
         changes = worse if isinstance(worse, list) else []
         lines = [f"  ! {change.get('text')}" for change in changes if isinstance(change, dict)]
         if objects := entry.line.get("changes"):
-            lines.append(f"  ! with this rollback, {objects}")
+            lines.append(f"  ! what this rollback changes: {objects}")
         return lines
 
     def _loss(self, entry: Entry) -> list[str]:

@@ -47,7 +47,8 @@ class Responder(Row):
 
     def type(self, *words):
         """Type a command with JSON output. Return its exit code, and its events or its one document."""
-        done = self.runbook(*words, "--output", "json", code=None, cwd=self.home)
+        output = () if "--output" in words else ("--output", "json")  # a printed command keeps that option
+        done = self.runbook(*words, *output, code=None, cwd=self.home)
         with (self.home / "commands.log").open("a") as log:
             print("$ runbook", *words, f"# exit {done.returncode}\n{done.stdout}{done.stderr}", file=log)
         if done.stdout.startswith('{"'):

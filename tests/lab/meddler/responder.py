@@ -41,7 +41,8 @@ def _choices(command: Command, wanted_verb: str) -> list[Words]:
 
     This responder does nothing by hand, and overrules no check.
     """
-    advised = [shlex.split(line) for line in command.advice if "--ignore-check" not in line]
+    lines = [line.replace(" --output=json", "") for line in command.advice]  # the scene adds that to every command
+    advised = [shlex.split(line) for line in lines if "--ignore-check" not in line]
     of_runbook = [tuple(words[words.index("runbook") + 1 :]) for words in advised if "runbook" in words]
     changing = [words for words in of_runbook if words[0] in CHANGING]
     return sorted(changing, key=lambda words: words[0] not in (wanted_verb, "adopt"))

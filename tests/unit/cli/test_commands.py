@@ -310,7 +310,7 @@ def test_a_checked_preview_in_json_is_one_document(responder: FakeDriver) -> Non
     assert document["blocking"] == 1
     assert document["warnings"] == 0
     assert document["exit_code"] == 3
-    assert document["next"] == [f"runbook preview --check {responder.quoted}"]
+    assert document["next"] == [f"runbook preview --check {responder.quoted} --output json"]
 
 
 # What this machine lacks.

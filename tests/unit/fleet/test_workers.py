@@ -49,7 +49,7 @@ def test_verify_judges_each_cluster_and_writes_nothing(drills: Drills) -> None:
         (7, "snapshot-too-old"),
         (0, None),
     ]
-    assert ended["next"] == [f"runbook fleet verify {file} --index 1"]
+    assert ended["next"] == [f"runbook fleet verify {file} --output=json --index 1"]
     assert drills.shelf.store.entries() == before
     assert [*drills.scratch.iterdir(), *(drills.home / "evidence").iterdir()] == []
 
