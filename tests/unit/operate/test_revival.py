@@ -324,9 +324,9 @@ def test_a_rollback_does_without_a_member_that_has_swapped_back_while_the_others
     with swap_only(["m1"], "undo"):
         responder.runbook("rollback", code=130)
     put_back(responder.world)
-    advised = ["runbook", "rollback"]
+    advised = ["runbook", "rollback", "--output=json"]
     for code in (2, 4):
-        (result,) = responder.results(responder.runbook(*advised[1:], "--output=json", code=code))
+        (result,) = responder.results(responder.runbook(*advised[1:], code=code))
         advised = result["next"][0].split()
         assert all("kube-apiserver" in host.containers for host in responder.world.members)
     responder.runbook(*advised[1:])

@@ -563,7 +563,8 @@ def test_the_result_offers_a_rollback_if_the_data_came_back(responder, comes_bac
     assert "damaged" not in result
 
 
-def test_the_guard_adds_one_pass_to_a_run_and_two_round_trips_more_to_a_rollback(responder, monkeypatch):
+def test_the_guard_adds_one_pass_to_a_run_and_reads_the_old_data_once_for_a_rollback(responder, monkeypatch):
+    """The rollback also needs two round trips for the data in place. Nothing is added to the outage."""
     ask = FakeHosts.ask
     reconsider = Guard.reconsider
     trips = []
@@ -577,8 +578,12 @@ def test_the_guard_adds_one_pass_to_a_run_and_two_round_trips_more_to_a_rollback
 
     monkeypatch.setattr(FakeHosts, "ask", lambda hosts, asks: trips.append(asks) or ask(hosts, asks))
     monkeypatch.setattr("runbook.operate.consent.checking.inspect", lambda *_: trips.append("checks") or [])
+    monkeypatch.setattr(
+        "runbook.operate.consent.discarded_writes.read_set_aside_keys", lambda *_: trips.append("old data") or {}
+    )
     monkeypatch.setattr(Guard, "reconsider", reconsider_and_count)
     responder.restore()
     assert added == [False]
     responder.runbook(*ROLLBACK)
-    assert added == [False] * 4
+    assert added == [False] * 5
+    assert trips.count("old data") == 1
