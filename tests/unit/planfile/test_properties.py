@@ -236,7 +236,7 @@ def format_plan(plan: Plan) -> str:
         "warnings",
         "bundle",
     )
-    runtime += ("byDate", "literal", "baseCopy")
+    runtime += ("bundledCa", "byDate", "literal", "baseCopy")
     spec["snapshot"] = {k: v for k, v in plain["snapshot"].items() if k not in runtime}
     place = spec["snapshot"].pop("store") or {}
     spec["snapshot"]["store"] = {k: v for k, v in place.items() if k in ("endpoint", "region")}
