@@ -279,7 +279,7 @@ def _describe_unknown_key(key: str, properties: Schema, siblings: Collection[str
         suggestion = ""
     if suggestion:
         hint = f"did you mean {suggestion}?"
-    elif parents:
+    elif parents and f"{key}From" not in properties:  # a secret is given by reference, as with urlFrom
         hint = f"{key} belongs to {' or '.join(parents[:3])}"
     else:
         hint = ""
