@@ -241,7 +241,8 @@ def units(h):
 
 def data_of_a_replaced_member(h):
     old = h.data / ".r.1.old"
-    h.step(script(f"{REPAIR}/move_log", f"{REPAIR}/set_aside"), h.data, h.wal, old, h.run / "aside")
+    set_aside = script("base/name_hidden_directories", f"{REPAIR}/move_log", f"{REPAIR}/set_aside")
+    h.step(set_aside, h.data, h.wal, old, h.run / "aside")
     h.has("old", old / "member/snap/db", old / "wal/0.wal", old / "wal/1.wal")
     h.prepare("mkdir data/etcd/member; echo learner > wal/wal/0.wal")
     h.step(BRING_BACK, h.data, h.wal, old, h.run / "aside")
