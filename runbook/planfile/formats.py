@@ -66,6 +66,8 @@ def _check_moment(text: str) -> str | None:
 
 
 def _check_revisions(text: str) -> str | None:
+    if not re.fullmatch(r"[0-9,-]+", text):
+        return "may contain only digits, commas and dashes"
     try:
         RevisionList.parse(text)
     except ValueError as error:

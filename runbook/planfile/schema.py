@@ -274,12 +274,13 @@ def _suggest_word(word: str, allowed: Collection[str]) -> str:
 def _describe_unknown_key(key: str, properties: Schema, siblings: Collection[str], kind: str) -> str:
     """Describe an unknown key, with the closest known one, or the places that allow the key."""
     suggestion = _suggest_word(key, properties)
-    parents = _parents_by_key(kind).get(key, [])
+    # Triage writes forkStore, so a person who misplaces `url` or `region` does not mean that section.
+    parents = [parent for parent in _parents_by_key(kind).get(key, []) if parent != "spec.snapshot.forkStore"]
     if suggestion in siblings and parents:  # the plan has that key already, so this one is in the wrong place
         suggestion = ""
     if suggestion:
         hint = f"did you mean {suggestion}?"
-    elif parents and f"{key}From" not in properties:  # a secret is given by reference, as with urlFrom
+    elif parents:
         hint = f"{key} belongs to {' or '.join(parents[:3])}"
     else:
         hint = ""

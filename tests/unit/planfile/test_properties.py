@@ -400,14 +400,16 @@ SAFE = {
     "unit-or-empty": r"([A-Za-z0-9_@][A-Za-z0-9._@-]*)?",
     "program-or-empty": r"([A-Za-z0-9/][A-Za-z0-9./_+@:=,%-]*)?",
     "image-or-empty": r"([A-Za-z0-9][A-Za-z0-9._/:@-]*)?",
+    "revisions-or-empty": r"[0-9,-]*",
     "variable-or-empty": r"([A-Za-z_][A-Za-z0-9_]*)?",
 }
 FREE = {"line", "title", "shell", "snapshot-url", "local-path", "local-path-or-empty", "store-url", "recipient"}
-FREE |= {"local-directory-or-empty"}
+FREE |= {"local-directory-or-empty", "store-url-or-empty", "numbered-change"}
 FREE |= {"source-or-empty", "deleted-object", "time-or-empty", "moment-or-empty", "reason"}
 SEVERAL_LINES = {"shell", "shell-or-empty", "text-or-empty"}
 FREE |= SEVERAL_LINES
-GOOD = ["m1", "prod-eu1", "https://10.0.0.1:2380", "https://[fd00::1]:2380", "/var/lib/etcd", "root:root", "keep",
+GOOD = ["7-9,12",
+        "m1", "prod-eu1", "https://10.0.0.1:2380", "https://[fd00::1]:2380", "/var/lib/etcd", "root:root", "keep",
         "90s", "ops@b.internal:22", "clusterrole/a:b", "role/ns/x", "default/known", "fd00::1", "10.0.0.1", "x$RUN",
         "a" * 32,
         "a" * 64, "lb:6443", "2Gi", "10.0.8.0/24", "fd00::/64", "0 */6 * * 1-5", "registry.k8s.io/etcd:3.5.21-0",
