@@ -1,4 +1,4 @@
-"""The page with all events, from their schema; ``tools/docs.py`` writes it."""
+"""The description of all events, from their schema. ``tools/docs.py`` writes it."""
 
 from __future__ import annotations
 
@@ -11,29 +11,6 @@ from typing import Any
 FILE = Path(__file__).parents[1] / "schemas" / "events.schema.json"
 Part = dict[str, Any]
 
-HEAD = """\
-# Events for programs
-
-`make docs` generates this page from `schemas/events.schema.json`.
-
-With `--output json`, `run`, `resume`, `rollback`, `finish` and `drill` print one JSON object per line while they work:
-
-```console
-$ runbook run plan.yaml --yes --output json | jq -r .message
-$ runbook schema events > events.schema.json
-```
-
-**The first line** is a [`format`](#format), with `"format": "runbook/events/v1"`. **The last line** is a
-[`result`](#result) with the exit code. If the last line is missing, runbook was killed, and `runbook status` shows
-where the run stopped. You get these two lines even if the command has a wrong option.
-
-**What stays the same.** Later releases may add fields and events to `v1`, so ignore those that you do not know. No
-field or event is removed or renamed, and no field changes its type. A format that breaks this promise will be called
-`v2`. The fields `message`, `why`, `said`, `saw` and `do` are text for people, and their wording may change. Your
-program should use the other fields.
-
-**A slow reader** never stops a run. Events that were not read in time are replaced by [`dropped`](#dropped).
-"""
 COMMON = {
     "event": "Every event has:",
     "journal": "An event that is a line of the run's journal always has `run` and `at`, and also:",
@@ -65,14 +42,11 @@ def fields(name: str) -> Part:
     return {**(fields(_name(own)) if "$ref" in own else {}), **own.get("properties", {})}
 
 
-def page() -> str:
-    """All events, Markdown."""
-    parts = [HEAD, "| event | when |", "|---|---|"]
-    parts += [f"| [`{name}`](#{name}) | {part(name)['description']} |" for name in kinds()]
-    parts += ["", "## Common fields"]
+def describe_events() -> str:
+    """Describe the common fields, and then each event, as Markdown."""
+    parts = ["### Common fields"]
     for name, title in COMMON.items():
         parts += ["", title, "", *_table(name)]
-    parts += ["", "## Events"]
     for name in kinds():
         parts += ["", f"### {name}", "", part(name)["description"], *_own_fields(name)]
     return "\n".join(parts) + "\n"

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.schema import KINDS, resolve_ref, schema
+from tools.markdown import format_codes, format_table
 
 HEAD = """\
 # All keys of a plan
@@ -18,7 +20,14 @@ This page lists every key of every kind of plan. If you are writing your first p
 
 Many keys take one of these values:
 
-{legend}"""
+{legend}
+"""
+SHARED = """\
+## Shared keys
+
+These keys mean the same in several kinds of plans. The last column names those kinds.
+"""
+COLUMNS = ("key", "value", "default", "meaning")
 LONG = {"duration-go": "duration", "host-path": "path on the hosts", "local-path": "path on your machine"}
 """Names for formats that many keys have; the page describes them once."""
 SAID = {"snapshot-url": "path or URL", "store-url": "URL"}
@@ -83,11 +92,52 @@ def _format(name: str) -> str:
 
 
 def page() -> str:
-    """All keys of both kinds of plans, Markdown."""
-    parts = [HEAD.format(legend="\n".join(f"- *{short}*: {FORMATS[name].allowed}" for name, short in LONG.items()))]
+    """Return the whole page as Markdown. A key that means the same in several kinds of plans is printed once."""
+    users: dict[Row, list[str]] = defaultdict(list)
     for kind in KINDS:
-        parts.append(f"\n## `kind: {kind}`\n\n{schema(kind)['description']}\n")
-        parts.append("| key | value | default | meaning |\n|---|---|---|---|")
-        rows = ((f"`{key.path}`", key.form, key.default, key.meaning) for key in keys(kind))
-        parts += ["| " + " | ".join(cell.replace("|", "\\|") for cell in row) + " |" for row in rows]
-    return "\n".join(parts) + "\n"
+        for row in _list_rows(kind):
+            users[row].append(kind)
+    shared = [row for row, kinds in users.items() if len(kinds) > 1]
+    legend = "\n".join(f"- *{short}*: {FORMATS[name].allowed}" for name, short in LONG.items())
+    parts = [HEAD.format(legend=legend)]
+    for kind in KINDS:
+        rows = _list_rows(kind)
+        sections = dict.fromkeys(_find_section(row.path) for row in rows if row in shared)
+        parts.append(f"## `kind: {kind}`\n\n{schema(kind)['description']}\n")
+        parts.append(f"This kind has [shared keys](#shared-keys) in {format_codes(sections)}. Its other keys follow.\n")
+        parts.append(format_table(COLUMNS, [row.cells for row in rows if row not in shared]))
+    rows_with_kinds = [(*row.cells, _name_kinds(users[row])) for row in _group_by_parent(shared)]
+    parts += [SHARED, format_table((*COLUMNS, "kinds"), rows_with_kinds)]
+    return "\n".join(parts)
+
+
+class Row(NamedTuple):
+    """What the page says about a key."""
+
+    path: str
+    cells: tuple[str, ...]
+
+
+def _list_rows(kind: str) -> list[Row]:
+    return [Row(key.path, (f"`{key.path}`", key.form, key.default, key.meaning)) for key in keys(kind)]
+
+
+def _find_section(path: str) -> str:
+    """Return the key at the top of the plan, or directly below ``spec``, that contains this key."""
+    names = path.replace("[]", "").split(".")
+    return ".".join(names[:2]) if names[0] == "spec" else names[0]
+
+
+def _group_by_parent(rows: list[Row]) -> list[Row]:
+    """Sort the rows so that each key follows its parent. Otherwise, they keep their order."""
+    places: dict[tuple[str, ...], int] = {}
+
+    def find_place(row: Row) -> list[int]:
+        names = tuple(row.path.replace("[]", "").split("."))
+        return [places.setdefault(names[: depth + 1], len(places)) for depth in range(len(names))]
+
+    return sorted(rows, key=find_place)
+
+
+def _name_kinds(kinds: list[str]) -> str:
+    return "all" if len(kinds) == len(KINDS) else ", ".join(kind.removeprefix("Etcd").lower() for kind in kinds)

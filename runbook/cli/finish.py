@@ -1,4 +1,4 @@
-"""Remove the old data and all files of a run."""
+"""Close a run, and remove its old data."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _COPIES_REMOVED = "this machine's encrypted copies of the hosts' data were remov
 @OUTPUT
 @with_log_options
 def finish(run: str | None, accept: bool, discard_kept: bool, yes: bool, output: str) -> None:
-    """Remove the old data and all other files of a run from the hosts.
+    """Close a run, and remove the old data and the run's other files from the hosts.
 
     You cannot roll back afterwards, so runbook asks you to confirm. It then checks that every host is serving the data
     that this run left in place. If a host fails that check, nothing is removed.

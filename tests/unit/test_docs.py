@@ -20,6 +20,7 @@ from runbook.planfile import load as planfile
 from tests.integration.tutorial import page, scenes
 from tests.support.manual_labs import LABS
 from tools import docs
+from tools.command_reference import every_command, list_options, summary
 
 ROOT = Path(__file__).parents[2]
 DOCUMENTS = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
@@ -127,15 +128,26 @@ def test_a_part_is_put_between_its_markers() -> None:
 
 
 def test_the_reference_has_every_command_and_a_short_summary() -> None:
-    found = {context.command_path: docs.summary(context) for context in docs.every_command()}
+    found = {context.command_path: summary(context) for context in every_command()}
     assert {"runbook run", "runbook snapshot save", "runbook lab up"} <= set(found)
     assert {path: said for path, said in found.items() if not 10 < len(said) <= 45} == {}
+
+
+def test_each_command_names_all_its_options_and_each_meaning_is_printed_once() -> None:
+    text = read("docs/reference/commands.md").replace("\\|", "|")
+    for context in every_command():
+        section = text.partition(f"### {context.command_path}\n")[2].partition("\n### ")[0]
+        for option in list_options(context):
+            assert f"`{option.usage}`" in section or f"`{option.flag}`" in section, context.command_path
+            rows = [line for line in text.splitlines() if line.startswith(f"| `{option.usage}` |")]
+            assert any(row.endswith(f" {option.meaning} |") for row in rows), option
+            assert len(rows) == len(set(rows)), option
 
 
 def test_the_manual_names_every_command_and_troff_reads_it() -> None:
     path = docs.FOLDER / "runbook.1"
     text = path.read_text(encoding="utf-8")
-    for context in docs.every_command():
+    for context in every_command():
         assert f".B {context.command_path}\n".replace("-", r"\-") in text
     if shutil.which("groff"):
         argv = ["groff", "-k", "-ww", "-man", "-Tutf8", str(path)]

@@ -1,1 +1,1 @@
-"""The two promises of docs/reference/compatibility.md: today's program next to the released ones."""
+"""The two promises of docs/reference/programs.md: today's program next to the released ones."""

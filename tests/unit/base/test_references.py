@@ -1,20 +1,22 @@
-"""Every error has a reference id, and each id a cause and a cure in ``docs/reference/errors.md``."""
+"""Every error has a reference id, and each id a cause and a cure in ``docs/reference/ids.md``."""
 
 from __future__ import annotations
 
 import re
-from pathlib import Path
+from collections import Counter
 
 from runbook.base.references import references as errors
 from runbook.guidance import findings
 from runbook.model.check import Check
 from runbook.model.finding import Finding, Severity
 from tests.support.check_lists import all_checks
-from tools import docs
+from tools import id_reference
+
+RANKS = re.compile(r"### Ranks of warnings.*?(?=###)", re.DOTALL)
 
 
 def test_the_table_has_what_the_program_raises_and_nothing_else() -> None:
-    assert set(docs.references()) == set(errors())
+    assert set(id_reference.find_exit_codes()) == set(errors())
 
 
 def test_every_reference_is_kebab_case_and_says_what_to_do() -> None:
@@ -25,7 +27,7 @@ def test_every_reference_is_kebab_case_and_says_what_to_do() -> None:
 
 
 def test_every_check_has_a_reference_of_its_own_and_advice() -> None:
-    checks = {type(check): check for group in docs.GROUPS for check in all_checks(group)}.values()
+    checks = {type(check): check for group in id_reference.GROUPS for check in all_checks(group)}.values()
     references = [check.reference() for check in checks]
     assert len(references) == len(set(references) - set(errors()))
     for check in checks:
@@ -49,6 +51,8 @@ def test_the_table_of_checks_fits_into_100_columns() -> None:
     assert max(map(len, findings.format_table(found, ("cp1", "cp2", "cp3")))) <= 100
 
 
-def test_the_page_of_errors_is_up_to_date() -> None:
-    page = Path(__file__).parents[3] / "docs/reference/errors.md"
-    assert page.read_text() == docs.errors_page(), "run: make docs"
+def test_each_error_and_each_check_has_one_entry_in_the_reference() -> None:
+    page = id_reference.page().partition("\n## Symptoms and causes")[0]
+    entries = Counter(re.findall(r"^(?:\| |- \*\*.*?\*\* \[)`([a-z-]+)`", RANKS.sub("", page), re.MULTILINE))
+    checks = {check.reference() for group in id_reference.GROUPS for check in all_checks(group)}
+    assert {name for name in (*errors(), *checks) if entries[name] != 1} == set()

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
@@ -47,7 +46,6 @@ from tests.support.healthy_cluster import (
     status_json,
     with_bump,
 )
-from tools import docs
 
 BLOCKS, WARNS = Severity.BLOCKS, Severity.WARNS
 
@@ -159,11 +157,6 @@ def test_a_refused_peer_port_blocks_if_the_etcd_behind_it_is_running(changes: li
     reported_findings = not_ok(peer_ports(*changes))
     assert {finding.host for finding in reported_findings} == blocked
     assert all(f"m3 at 10.0.1.12:2380 ({peers.REFUSED})" in finding.saw for finding in reported_findings)
-
-
-def test_the_reference_page_of_the_checks_is_up_to_date() -> None:
-    page = (Path(__file__).parents[3] / "docs/reference/checks.md").read_text()
-    assert page == docs.page(), "run: make docs"
 
 
 @pytest.mark.slow

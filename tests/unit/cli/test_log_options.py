@@ -22,7 +22,7 @@ from runbook.model.step import Command, Result, Upload
 from runbook.view.progress.plain import PlainView
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.tty import FakeTty
-from tools import docs
+from tools.command_reference import every_command
 
 TALK = {"run", "resume", "rollback", "finish", "preview", "adopt", "init", "diagnose"}
 TALK |= {f"snapshot {verb}" for verb in ("save", "verify", "push", "fetch", "list", "prune")}
@@ -35,7 +35,7 @@ def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
 
 
 def test_every_command_that_talks_to_hosts_has_both_options() -> None:
-    found = {context.command_path.removeprefix("runbook "): context.command for context in docs.every_command()}
+    found = {context.command_path.removeprefix("runbook "): context.command for context in every_command()}
     for name in TALK:
         options = {word for option in found[name].params if isinstance(option, click.Option) for word in option.opts}
         assert {"--verbose", "--log-file"} <= options, name
