@@ -89,6 +89,11 @@ def _find_jobs(changes: Changes) -> list[bytes]:
     return [*changes.unfinished_jobs, *sorted(cron_jobs)]
 
 
+def grants_access(key: bytes) -> bool:
+    """Return True for the key of an account, a binding, a role or a Secret, unless that is a record of Helm."""
+    return key.startswith(_ACCESS_PREFIXES) and not _HELM_RECORD.match(key)
+
+
 def _select_access(keys: Sequence[bytes], changes: Changes) -> list[bytes]:
     """Return the keys of the objects that grant access, sorted by kind.
 
@@ -96,7 +101,7 @@ def _select_access(keys: Sequence[bytes], changes: Changes) -> list[bytes]:
     one.
     """
     returning = {key.removeprefix(NAMESPACES) for key in _select(changes.deleted, NAMESPACES)}
-    access_keys = [key for key in keys if key.startswith(_ACCESS_PREFIXES) and not _HELM_RECORD.match(key)]
+    access_keys = filter(grants_access, keys)
     return sorted(access_keys, key=lambda key: (namespace_of(key) in returning, _ACCESS_KINDS.index(kind_of(key))))
 
 

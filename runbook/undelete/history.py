@@ -121,6 +121,13 @@ class DeletionHistory:
         """Return True if a key is deleted after a revision, or marked for that."""
         return any(self._deletes_or_marks(key, write) for write in self._writes_after(key, revision))
 
+    def is_removed_on_its_own(self, key: bytes, revision: int) -> bool:
+        """Return True if a key is removed after a revision, at a time when its namespace is not being deleted."""
+        namespace = f"/registry/namespaces/{parts_of(key)[1]}".encode()
+        removals = (write.revision for write in self._writes_after(key, revision) if not write.place)
+        places = (self.location_at(namespace, removal) for removal in removals)
+        return any(not (place and is_terminating(self._value(namespace, place))) for place in places)
+
     def last_owners(self, key: bytes, revision: int) -> list[Json] | None:
         """Return the owners that an object had in the end; None if it has no readable change after the revision."""
         last = None

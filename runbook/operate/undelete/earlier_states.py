@@ -13,6 +13,7 @@ from runbook.base.errors import NextStep, NoSuchState, Refused, RepeatCommand, U
 from runbook.base.text import listed, utc
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import KUBE_SYSTEM
+from runbook.comparison.hazards import grants_access
 from runbook.etcd_files.format.object_names import kind_of, parts_of
 from runbook.etcd_files.objects.decoding import decode
 from runbook.etcd_files.objects.index import Index, WantedKeys, label
@@ -28,14 +29,12 @@ from runbook.undelete import cluster_objects, managers, migrations, note_ids, pa
 from runbook.undelete.change_states import describe_unattributed_changes, read_change
 from runbook.undelete.deletion_advice import describe_new_objects
 from runbook.undelete.history import DeletionHistory
-from runbook.undelete.item import list_briefly
+from runbook.undelete.item import id_of, list_briefly
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.lost_work import find_lineage
 from runbook.undelete.parcel import ParcelNote
 from runbook.undelete.reversal import Reversal, ReversalFinder, States
 from runbook.undelete.revert_copy import EXPECTED, UNWANTED, WANTED, RevertCopy
-
-_BINDINGS = ("rolebindings", "clusterrolebindings")
 
 
 @dataclass(frozen=True)
@@ -79,6 +78,7 @@ class RevertReader:
         """Return the parcel, and save it. Unless ``is_whole`` is set, the states may lack objects of the entries."""
         is_partial = cluster_objects.is_partial(self._sources.plan)
         read = self._sources.reader.object
+        states = self._with_revocations(states)
         reversal = ReversalFinder(states, read, partial=is_partial).find(self._resolve_names(states))
         self._require_selection(reversal, states)
         recorded = RecordingReader(read)
@@ -96,6 +96,21 @@ class RevertReader:
         if self._save_copies and self._saved.secret:
             self._saved.write(copy, saved, self._sources.stream)
         return saved.parcel
+
+    def _with_revocations(self, states: States) -> States:
+        """Add what this machine knows after etcd's compaction: the access that an earlier run has brought back."""
+        if states.expected is states.now or not (returned := self._saved.list_returned_objects()):
+            return states
+
+        def has_returned(key: bytes) -> bool:
+            namespace_key, _ = selection.container_keys(key)
+            is_namespace_gone = parts_of(key)[1] and namespace_key not in states.now.live
+            if not grants_access(key) or is_namespace_gone:
+                return False
+            body = selection.read_or_empty(self._sources.reader.object, states.wanted, key)
+            return "kind" in body and str(id_of(body)) in returned
+
+        return replace(states, was_created_again=lambda key: states.was_created_again(key) or has_returned(key))
 
     def _select_from_copy(self, copy: KeptCopy, saved: RevertCopy) -> bytes:
         """Merge the saved states with the present. Only an object's own name overwrites a conflict."""
@@ -281,15 +296,15 @@ class RevertReader:
 
     def _describe_unseen(self, reversal: Reversal, states: States) -> Iterator[ParcelNote]:
         """Yield a warning if access comes back although etcd has forgotten what became of it after the mistake."""
-        bindings = [label(key) for key in reversal.deleted if kind_of(key) in _BINDINGS]
-        if not bindings or states.is_after_restore or not states.has_end:
+        access = [label(key) for key in reversal.deleted if grants_access(key)]
+        if not access or states.is_after_restore or not states.has_end:
             return
         if self._sources.open_history(MEMBERS_URL, self._entry).database.compacted() > states.expected.revision:
             saw = (
                 "etcd has forgotten some writes from after the mistake, so runbook cannot tell whether somebody has "
-                f"created these again and then revoked them: {list_briefly(bindings)}"
+                f"created these again and then revoked them: {list_briefly(access)}"
             )
-            yield ParcelNote("unseen-writes", saw, "check that this access is still wanted", bindings)
+            yield ParcelNote("unseen-writes", saw, "check that this access is still wanted", access)
 
     def _describe_left_out(self, reversal: Reversal) -> Iterator[ParcelNote]:
         """Yield the notes about what may belong to the mistake, although nothing shows that."""
@@ -327,13 +342,16 @@ class RevertReader:
 def _was_created_again(key: bytes, history: DeletionHistory, expected: Index, revision: int = 0) -> bool:
     """Return True if somebody has created an object since the mistake.
 
-    What a run has created does not count, so that a revert can be repeated after its rollback. But a binding does,
-    because etcd does not show whether a rollback has deleted it, or somebody has revoked it.
+    What a run has created does not count, so that a revert can be repeated after its rollback. But an object that
+    grants access counts if it was deleted on its own, because etcd does not show whether a rollback has deleted it, or
+    somebody has revoked it.
     ``revision`` is the mistake's last write of this object, if that is known.
     """
-    for value in history.list_creations_after(key, revision or expected.revision, exists=key in expected.live):
+    end_of_mistake = revision or expected.revision
+    may_be_revoked = grants_access(key) and history.is_removed_on_its_own(key, end_of_mistake)
+    for value in history.list_creations_after(key, end_of_mistake, exists=key in expected.live):
         with contextlib.suppress(Refused):
-            if kind_of(key) not in _BINDINGS and managers.is_pending(decode(value).body):
+            if not may_be_revoked and managers.is_pending(decode(value).body):
                 continue
         return True
     return False

@@ -91,6 +91,11 @@ class SavedReverts:
             if saved := copy.open_revert(self.secret):
                 yield copy, saved
 
+    def list_returned_objects(self) -> set[str]:
+        """Return the objects that runs from the same source have brought back, unless they were rolled back."""
+        copies = [*KeptCopy.list_reverts(f"*-{self._hash_of_source}"), KeptCopy.from_source(self.entries[0].source)]
+        return {name for copy in copies if copy for name in copy.read_record().settled}
+
     def choose_file(self, saved: RevertCopy) -> KeptCopy:
         """Return where a copy belongs. Another content gets another file, because an open run may need the first."""
         version = hashlib.sha256(saved.to_stored()).hexdigest()[:8]

@@ -102,14 +102,58 @@ def test_an_object_that_somebody_has_created_and_deleted_again_stays_deleted(wor
     assert list_work(select(world, before, through=through)) == {"vendor": work}
 
 
-def test_a_binding_has_a_warning_if_etcd_has_forgotten_the_later_writes(world):
-    world.put(NAMESPACE, binding := make_object("RoleBinding", "vendor"))
+def make_reverted(kind):
+    """Return an object as a run creates it."""
+    return make_object(kind, "vendor", {"managedFields": [manager("runbook", {"f:data": {}})]})
+
+
+@pytest.mark.parametrize("kind", ["Secret", "ServiceAccount", "Role", "RoleBinding"])
+def test_a_repeated_revert_does_not_bring_back_access_that_was_revoked_since(world, kind):
+    world.put(NAMESPACE, first := make_object(kind, "vendor"))
     before = mark_revision(world)
-    world.delete(binding)
+    world.delete(first)
+    through = mark_revision(world)
+    world.put(second := make_reverted(kind))
+    world.delete(second)
+    assert list_work(select(world, before, through=through)) == {"vendor": "conflict"}
+    assert list_work(select(world, before, f"{kind.lower()}/shop/vendor")) == {"vendor": "create"}
+
+
+def test_a_revert_can_be_repeated_after_its_rollback_has_deleted_the_namespace_with_its_secrets(world):
+    world.put(NAMESPACE, make_object("Secret", "vendor"))
+    before = mark_revision(world)
+    world.delete(NAMESPACE)
+    through = mark_revision(world)
+    world.put(make_object("Namespace", "shop", {"managedFields": [manager("runbook", {"f:spec": {}})]}))
+    world.put(make_reverted("Secret"))
+    world.delete(NAMESPACE)
+    assert list_work(select(world, before, through=through)) == {"shop": "create", "vendor": "create"}
+
+
+def test_access_stays_revoked_after_etcd_has_forgotten_that_a_revert_had_brought_it_back(world):
+    world.put(NAMESPACE, secret := make_object("Secret", "vendor"))
+    before = mark_revision(world)
+    world.delete(secret)
+    through = mark_revision(world)
+    select(world, before, through=through)
+    (copy,) = KeptCopy.list_reverts("*")
+    with copy.recording() as record:
+        record.settled = ["secret/shop/vendor"]
+    world.compact()
+    assert list_work(select(world, before, through=through)) == {"vendor": "conflict"}
+    assert list_work(select(world, str(copy.path))) == {"vendor": "conflict"}
+    assert list_work(select(world, before, "secret/shop/vendor")) == {"vendor": "create"}
+
+
+@pytest.mark.parametrize("kind", ["Secret", "RoleBinding"])
+def test_access_has_a_warning_if_etcd_has_forgotten_the_later_writes(world, kind):
+    world.put(NAMESPACE, access := make_object(kind, "vendor"))
+    before = mark_revision(world)
+    world.delete(access)
     through = mark_revision(world)
     assert not find_note(select(world, before, through=through), "unseen-writes")
     world.compact()
-    assert find_note(select(world, before, through=through), "unseen-writes").names == ["rolebindings/shop/vendor"]
+    assert find_note(select(world, before, through=through), "unseen-writes").names == [f"{kind.lower()}s/shop/vendor"]
 
 
 def test_lost_work_comes_back_without_the_mistake_in_the_same_object(world):
