@@ -55,6 +55,15 @@ def find_owner_uids(holders: Iterable[Json], find_owners: Callable[[Sequence[Jso
     return uids
 
 
+def read_owner_uids(candidates: Sequence[Json], now: Index, read: ReadObject) -> set[str]:
+    """Return the UIDs of the owners of data. If some data cannot be read, any of the ``candidates`` may own it."""
+    try:
+        holders = (read(now, key).body for key in now.live if kind_of(key) in DATA_KINDS.values())
+        return find_owner_uids(holders, lambda references: _read_owners(references, now, read))
+    except Refused:
+        return {body["metadata"].get("uid") for body in candidates if id_of(body).kind not in _PLAIN_KINDS}
+
+
 def takes_data_along(body: Json, owner_uids: Collection[str]) -> bool:
     """Return True if deleting this object may erase data. ``owner_uids`` are those of the owners of data.
 
@@ -84,11 +93,7 @@ def describe_new_objects(
     """Yield the notes about the objects that the earlier state lacks. Only harmless ones get a command."""
     if not new:
         return
-    try:
-        holders = (read(now, key).body for key in now.live if kind_of(key) in DATA_KINDS.values())
-        owner_uids = find_owner_uids(holders, lambda references: _read_owners(references, now, read))
-    except Refused:  # any object may own what cannot be read
-        owner_uids = {body["metadata"].get("uid") for body in new if id_of(body).kind not in _PLAIN_KINDS}
+    owner_uids = read_owner_uids(new, now, read)
     harmless = [id_of(body) for body in new if not takes_data_along(body, owner_uids)]
     with_data = [id_of(body) for body in new if takes_data_along(body, owner_uids)]
     if is_after_restore:

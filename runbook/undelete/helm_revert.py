@@ -17,6 +17,7 @@ from runbook.etcd_files.format.object_names import kind_of, parts_of
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.index import Index, label
+from runbook.etcd_files.objects.order import Wave, wave_of
 from runbook.model import deployment_tools
 from runbook.undelete import content, deletion_advice, erasure, helm, note_ids, roles, selection
 from runbook.undelete.helm import Record, RecordError, Release
@@ -247,31 +248,30 @@ class _ReleaseReverter:
         self._add_task(upgrade, why, do, helm.format_rollback(upgrade.release, upgrade.earlier.revision))
 
     def _may_rollback_erase_data(self, upgrade: _Upgrade) -> bool:
-        created = (body for body in self._reversal.new if helm.release_of_object(body) == upgrade.release)
-        has_new_data = any(deletion_advice.takes_data_along(body, ()) for body in created)
         has_lasting_fields = any(self._describe_lasting_fields(upgrade.release))
-        return has_new_data or has_lasting_fields or upgrade.release in self._releases_with_data_at_stake
+        return has_lasting_fields or upgrade.release in self._releases_with_data_at_stake
 
     @cached_property
-    def _releases_with_data_at_stake(self) -> set[Release]:
+    def _releases_with_data_at_stake(self) -> set[Release | None]:
         """Helm takes all objects of a release back, also the conflicts and those that the revert does not select."""
         states = self._states
-        releases = set()
+        releases: set[Release | None] = set()
+        created = list(self._reversal.new)
         for key in states.now.live:
-            if kind_of(key) not in _KINDS_WITH_DATA:
+            is_new_custom_resource = wave_of(kind_of(key)) is Wave.CUSTOM and key not in states.wanted.live
+            if not (kind_of(key) in _KINDS_WITH_DATA or is_new_custom_resource):
                 continue
             now = selection.read_or_empty(self._read, states.now, key)
             if not (release := helm.release_of_object(now)):
                 continue
             earlier = selection.read_or_empty(self._read, states.wanted, key)
             if "kind" not in earlier:
-                is_at_stake = deletion_advice.takes_data_along(now, ())
-            else:
-                paths = (path for path, _ in erasure.find_protected_fields(earlier, now))
-                is_at_stake = any(field_at(earlier, path) != field_at(now, path) for path in paths)
-            if is_at_stake:
+                created.append(now)
+            elif _differs_in_protected_field(earlier, now):
                 releases.add(release)
-        return releases
+        owner_uids = deletion_advice.read_owner_uids(created, states.now, self._read)
+        with_data = (body for body in created if deletion_advice.takes_data_along(body, owner_uids))
+        return releases.union(map(helm.release_of_object, with_data))
 
     def _advise_values(self, upgrade: _Upgrade, why: str, do: str) -> None:
         self._add_task(upgrade, why, f"{do}. This command shows the earlier values", _format_reading("values", upgrade))
@@ -279,6 +279,12 @@ class _ReleaseReverter:
     def _add_task(self, upgrade: _Upgrade, why: str, do: str, command: str) -> None:
         saw = f"{_describe(upgrade.release)} still has the bad values, because {why}"
         self._work.notes.append(ParcelNote(note_ids.HELM_TASK, saw, do, command=command))
+
+
+def _differs_in_protected_field(earlier: Json, now: Json) -> bool:
+    return any(
+        field_at(earlier, path) != field_at(now, path) for path, _ in erasure.find_protected_fields(earlier, now)
+    )
 
 
 def _list_record_keys(index: Index, releases: Collection[Release]) -> Mapping[Release, list[bytes]]:

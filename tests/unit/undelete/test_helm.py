@@ -165,11 +165,31 @@ def test_the_verification_can_tell_which_objects_the_new_revision_covers(world):
     assert {item.id.name for item in items if item.is_in_reverted_release} == {"prices", "texts"}
 
 
-def test_helm_rollback_is_not_advised_if_it_would_delete_a_claim_outside_the_selection(world):
+BOOK = make_object("Book", "db", MARKS)
+
+
+@pytest.mark.parametrize(
+    ("created", "command"),
+    [
+        pytest.param([make_object("PersistentVolumeClaim", "uploads", MARKS, spec={})], GET_VALUES, id="a claim"),
+        pytest.param(
+            [make_object("Book", "db", {**MARKS, "finalizers": ["example.com/drop-database"]})],
+            GET_VALUES,
+            id="a custom resource with a finalizer",
+        ),
+        pytest.param(
+            [BOOK, make_object("PersistentVolumeClaim", "db-1", {}, BOOK, spec={})],
+            GET_VALUES,
+            id="the owner of a claim",
+        ),
+        pytest.param([BOOK], ROLLBACK, id="a custom resource without data"),
+    ],
+)
+def test_helm_rollback_is_not_advised_if_it_would_delete_data_outside_the_selection(world, created, command):
     before, _ = upgrade(world)
-    world.put(make_object("PersistentVolumeClaim", "uploads", {**MARKS, "uid": "uploads"}, spec={}))
+    world.put(*created)
     packed = select(world, before, "configmap/shop/prices", through=mark_revision(world))
-    assert [task.command for task in list_tasks(packed)] == [GET_VALUES]
+    assert [task.command for task in list_tasks(packed)] == [command]
 
 
 def test_helm_rollback_is_not_advised_if_it_would_scale_down_a_conflict_that_deletes_its_claims(world):
