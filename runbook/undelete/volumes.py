@@ -92,9 +92,14 @@ def find_surviving_claims(view: ClusterObjects) -> Iterator[tuple[LiveObject, Li
             yield volume, claim
 
 
+def find_held(view: ClusterObjects) -> list[ObjectId]:
+    """Return the volumes whose deletion cannot end by itself, because their claims stay."""
+    return [volume.id for volume, _ in find_surviving_claims(view) if not view.find_lasting(volume.id)]
+
+
 def describe_held_volumes(view: ClusterObjects, kubeconfig: str) -> str:
     """Return how to end the deletion of the volumes whose claims still exist; "" if there are none."""
-    held = [volume.id.name for volume, _ in find_surviving_claims(view) if not view.find_lasting(volume.id)]
+    held = [volume.name for volume in find_held(view)]
     if not held:
         return ""
     patch = '{"metadata":{"finalizers":null},"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'

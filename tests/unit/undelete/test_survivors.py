@@ -6,6 +6,9 @@ import shlex
 import pytest
 
 from runbook.model.finding import TASK
+from runbook.model.states import judge_answer
+from runbook.model.step import RunInputs
+from runbook.procedures.etcd.repair.undeleting import AwaitDeletion
 from runbook.undelete import cluster_objects, parcel, work
 from tests.support.deleted_shop import SHOP, make_object, terminating
 
@@ -49,6 +52,19 @@ def test_a_terminating_volume_gets_the_policy_retain_and_the_advice_keeps_its_cl
     advice = world.save("pv/disk")["finalizers"].do
     assert list_patches(world, work.retain_changes) == [{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}]
     assert "kubectl patch pv disk" in advice
+
+
+@pytest.mark.parametrize(("claim", "is_final"), [(CLAIM, True), (terminating(CLAIM), False)])
+def test_the_run_does_not_wait_for_a_terminating_volume_whose_claim_stays(world, claim, is_final):
+    world.put(SHOP, claim, VOLUME, terminating(VOLUME))
+    world.save("pv/disk")
+    world.packed = world.plan.deleted_objects
+    world.created = {}
+    step = AwaitDeletion(0, world.plan.repair[0], ["m1"])
+    (question,) = step.done(cluster_objects.host_of(world.plan, RunInputs())).questions
+    answer = judge_answer(question, world.answer(question.command))
+    assert not answer.is_yes
+    assert answer.is_final == is_final
 
 
 def apply_patch(configuration, command):

@@ -13,10 +13,11 @@ from runbook.base.untrusted import ParseError
 from runbook.cluster.commands import path_in_run_dir, script
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
+from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.repairs import Revert
 from runbook.model.step import Action, Command, Effect, Phase, Probe, Result, Step, Target, Upload, probe
 from runbook.procedures.etcd.repair.base import RepairGroup, RepairStep
-from runbook.undelete import cluster_objects, managers, parcel, undoing, updates, work, workloads
+from runbook.undelete import cluster_objects, managers, parcel, undoing, updates, volumes, work, workloads
 from runbook.undelete.cluster_objects import ClusterObjects
 from runbook.undelete.item import list_briefly
 from runbook.undelete.note_ids import LEFT_ALONE_FILE
@@ -48,9 +49,9 @@ def build_steps(group: RepairGroup) -> Iterator[Step]:
 
 
 def _probe_objects(
-    target: Target, purpose: Purpose, description: str, objection: Callable[[ClusterObjects], str]
+    target: Target, purpose: Purpose, description: str, objection: Callable[[ClusterObjects], str | Reason]
 ) -> Probe:
-    def judge(result: Result) -> str:
+    def judge(result: Result) -> str | Reason:
         try:
             return objection(cluster_objects.parse_objects(cluster_objects.require_output(result)))
         except ParseError as error:
@@ -164,16 +165,11 @@ class AwaitDeletion(_ObjectStep, id="AwaitDeletion"):
         return []
 
     def done(self, target: Target) -> Probe:
-        def objection(cluster_state: ClusterObjects) -> str:
-            return "; ".join(
-                filter(
-                    None,
-                    (
-                        work.describe_pending_deletions(cluster_state),
-                        work.advise_on_pending_deletions(cluster_state, target.node.paths.kubeconfig),
-                    ),
-                )
-            )
+        def objection(cluster_state: ClusterObjects) -> str | Reason:
+            pending = work.describe_pending_deletions(cluster_state)
+            advice = work.advise_on_pending_deletions(cluster_state, target.node.paths.kubeconfig)
+            text = "; ".join(filter(None, (pending, advice)))
+            return Reason(NOT_DONE, text, final=True) if volumes.find_held(cluster_state) else text
 
         return _probe_objects(target, Purpose.DELETION, "the deletion is over", objection).within(
             target.plan.timeouts.stop
