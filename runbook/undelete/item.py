@@ -112,6 +112,8 @@ class ParcelItem:
     """For a workload: a revert changes its template."""
     earlier_revisions: list[str] = field(default_factory=list)
     """For such a StatefulSet: the revisions that its pods had before the mistake."""
+    mistaken_revisions: list[str] = field(default_factory=list)
+    """For such a StatefulSet: the revisions that have a template of the mistake."""
     is_in_reverted_release: bool = False
     """It belongs to a Helm release to which the run adds a revision."""
     over_limit: bool = False
@@ -211,6 +213,11 @@ def annotations_digest(body: Json) -> str:
     annotations = body["metadata"].get("annotations") or {}
     from_users = {name: value for name, value in annotations.items() if not name.startswith(CONTROLLER_ANNOTATIONS)}
     return digest(from_users) if from_users else ""
+
+
+def template_digest(body: Json) -> str:
+    """Return a digest of a workload's pod template. The data of a ControllerRevision has the same digest."""
+    return digest(_without_empty({part: field_at(body, ("spec", "template", part)) for part in ("metadata", "spec")}))
 
 
 def digest(value: object) -> str:

@@ -31,6 +31,7 @@ from runbook.undelete.item import (
 )
 from runbook.undelete.kept_fields import describe_kept_fields
 from runbook.undelete.merging import format_path
+from runbook.undelete.mistaken_revisions import MistakenRevisions
 from runbook.undelete.packing import ParcelBuilder
 from runbook.undelete.parcel import Packer, ParcelNote
 from runbook.undelete.reversal import Conflict, Reversal, States, Versions, is_kept_by_cluster
@@ -48,9 +49,12 @@ def build_parcel(
         created.append(record.key)
     for reason, left_out in reversal.left_out.items():
         builder.note_left_out(reason, left_out)
+    mistaken_revisions = MistakenRevisions(states, read)
     for key in sorted(reversal.updates, key=lambda key: wave_of(kind_of(key)).place):
         item = _pack_update(builder.packer, key, reversal.updates[key])
         item.is_in_reverted_release = key in helm_work.object_keys
+        if item.may_have_stuck_pods:
+            item.mistaken_revisions = mistaken_revisions.find(key)
     for key, conflict in reversal.conflicts.items():
         _pack_conflict(builder.packer, key, conflict)
     builder.packer.add_summary(_summarize(list(reversal.updates), created))

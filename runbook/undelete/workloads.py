@@ -32,7 +32,7 @@ _MAX_AWAITED = 8
 
 
 class StuckPod(NamedTuple):
-    """An unready pod whose template came with the mistake."""
+    """An unready pod whose template came with the mistake, or after it."""
 
     pod: LiveObject
     may_delete: bool
@@ -112,12 +112,16 @@ def find_stuck_pods(view: ClusterObjects) -> Iterator[StuckPod]:
             continue
         good_revisions = {None, stateful_set.get("status.updateRevision"), *item.earlier_revisions}
         for pod in pods_by_owner[stateful_set.uid]:
-            if pod.get("metadata.labels.controller-revision-hash") in good_revisions or count_available(POD, pod.body):
+            revision = pod.get("metadata.labels.controller-revision-hash")
+            if revision in good_revisions or count_available(POD, pod.body):
                 continue
             # A surplus pod is the controller's to remove, and may own its claims.
             position = _find_position(pod, stateful_set)
             if view.find_lasting(pod.id) and 0 <= position < (stateful_set.get("spec.replicas") or 0):
-                yield StuckPod(pod, _is_awaited_forever(stateful_set, position) and not _has_ephemeral_claim(pod))
+                is_blocking_mistake = revision in item.mistaken_revisions and _is_awaited_forever(
+                    stateful_set, position
+                )
+                yield StuckPod(pod, is_blocking_mistake and not _has_ephemeral_claim(pod))
 
 
 def observation_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:

@@ -206,7 +206,7 @@ class UndeletedWork(Check, id="UndeletedWork"):
 
     def _report_stuck_pods(self, cluster: ClusterObjects) -> Iterator[Finding]:
         stuck_pods = list(workloads.find_stuck_pods(cluster))
-        saw = "these pods of StatefulSets are unready, and still have the mistake's template"
+        saw = "these pods of StatefulSets are unready, and still have a template from the mistake, or from after it"
         if with_data := list_briefly(stuck.pod.id for stuck in stuck_pods if stuck.has_ephemeral_claim):
             do = "Kubernetes erases their ephemeral volumes when they are replaced, so first save what you need"
             yield self._as_task(f"{saw}: {with_data}", do)

@@ -38,12 +38,16 @@ def revert_image(world, kind, status, **spec):
     world.put(SHOP, with_image(workload, "good", **HEALTHY))
     before = mark_revision(world)
     world.put(with_image(workload, "bad", **HEALTHY | {"readyReplicas": 0, "availableReplicas": 0}))
-    plan = build_plan("namespace/shop", f"member://freshest?until={before}")
+    select(world, before)
+    world.put(with_image(workload, "good", **status))
+    return workload
+
+
+def select(world, before, **keys):
+    plan = build_plan("namespace/shop", f"member://freshest?until={before}", **keys)
     world.plan = deleted_objects.capture_deleted_objects(plan, None, save_copies=False)
     world.packed = world.plan.deleted_objects
     world.created = {}
-    world.put(with_image(workload, "good", **status))
-    return workload
 
 
 def put_pod(world, owner, name="db-2", revision="bad", ready="False", **spec):
@@ -139,6 +143,35 @@ def test_under_other_policies_the_result_has_the_command_for_a_stuck_pod(world, 
     put_pod(world, revert_image(world, "StatefulSet", STUCK, **spec))
     assert list_deleted_pods(world) == []
     assert "kubectl delete -n shop pod/db-2" in list_commands(verify(world))
+
+
+def test_a_stuck_pod_of_a_third_revision_is_left_to_a_person(world):
+    put_pod(world, revert_image(world, "StatefulSet", STUCK), revision="later")
+    assert list_deleted_pods(world) == []
+    assert "kubectl delete -n shop pod/db-2" in list_commands(verify(world))
+
+
+def test_the_revisions_of_a_mistake_are_known_although_it_ends_before_the_controller_writes_a_status(world):
+    def put_revision(image):
+        template = {"$patch": "replace", **with_image(workload, image)["spec"]["template"]}
+        world.put(make_object("ControllerRevision", f"db-{image}", {}, workload, data={"spec": {"template": template}}))
+
+    workload = make_object("StatefulSet", "db", {"generation": 3}, spec={"replicas": 3})
+    world.put(SHOP, with_image(workload, "good", **HEALTHY))
+    put_revision("abandoned")
+    before = mark_revision(world)
+    put_revision("bad")
+    world.put(with_image(workload, "worse", updateRevision="good"))
+    through = mark_revision(world)
+    put_revision("worse")
+    put_revision("later")
+    select(world, before, through=through)
+    world.put(with_image(workload, "good", **STUCK))
+    deleted = {}
+    for image in ("abandoned", "bad", "worse", "later"):
+        put_pod(world, workload, revision=f"db-{image}")
+        deleted[image] = bool(list_deleted_pods(world))
+    assert deleted == {"abandoned": False, "bad": True, "worse": True, "later": False}
 
 
 def test_a_stuck_pod_with_an_ephemeral_claim_is_only_named(world):
