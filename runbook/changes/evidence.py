@@ -82,6 +82,8 @@ class Witness:
     """Examines the writes of one log."""
 
     def __init__(self, read_value: ReadValue) -> None:
+        self.log_began_at = 0
+        """The time of the log's first write."""
         self._read_value = read_value
         self._read_metadata = lru_cache(maxsize=1024)(self._parse_metadata)
 
@@ -108,7 +110,7 @@ class Witness:
         kind = kind_of(event.key)
         if kind in _KINDS_OF_CONTROLLERS and not _list_tools(metadata):
             return Evidence(Origin.CONSEQUENCE, "", metadata)
-        writer = _find_writer(metadata, self._read_metadata(event.previous_entry, event.key), event.time)
+        writer = self._find_writer(event, metadata)
         if writer.name == "kubectl" and any(manager.name == RUNBOOK_MANAGER for manager in metadata.managers):
             writer = writer._replace(name=RUNBOOK_MANAGER)  # a run uses `kubectl apply set-last-applied`
         if _is_by_kubernetes(event, writer) or self._leaves_content(event):
@@ -123,6 +125,16 @@ class Witness:
             origin = Origin.CHANGE
         return Evidence(origin, writer.name, metadata)
 
+    def _find_writer(self, event: LogEvent, metadata: Metadata) -> FieldManager:
+        """Return the field manager that has written a value."""
+        managers = [manager for manager in metadata.managers if manager.name != "before-first-apply"]
+        if previous := self._read_metadata(event.previous_entry, event.key):
+            return _find_later_writer(metadata._replace(managers=tuple(managers)), previous, event.time)
+        earliest = event.time - _MAX_MANAGER_AGE
+        if event.verb != "create":  # a time from before the log is that of an earlier write
+            earliest = max(earliest, min(self.log_began_at, event.time) - _SAME_MOMENT)
+        return _choose_newest([manager for manager in managers if manager.time > max(0, earliest)])
+
     def _leaves_content(self, event: LogEvent) -> bool:
         if not event.previous_entry:
             return False
@@ -133,20 +145,35 @@ class Witness:
 _UNKNOWN_WRITER = FieldManager("", 0, "")
 
 
-def _find_writer(metadata: Metadata, previous: Metadata | None, written_at: int) -> FieldManager:
-    """Return the field manager that has written a value. A write through the subresource `scale` gets no time."""
-    managers = [manager for manager in metadata.managers if manager.name != "before-first-apply"]
-    scalers = [manager for manager in managers if manager.subresource == "scale" and not manager.time]
-    if previous is None:
-        recent = [manager for manager in managers if manager.time > max(0, written_at - _MAX_MANAGER_AGE)]
-        return _choose_newest(recent or scalers)
-    if renewed := [manager for manager in managers if manager not in previous.managers]:
-        return _choose_newest([manager for manager in renewed if manager.time or manager in scalers])
-    # The writer has written twice in one second, has scaled again, or has only removed fields.
-    just_now = [manager for manager in managers if manager.time > max(0, written_at - _SAME_MOMENT)]
+def _find_later_writer(metadata: Metadata, previous: Metadata, written_at: int) -> FieldManager:
+    """Return the field manager that has written a value, given the value that it replaces."""
+    known_times = {(manager.name, manager.time) for manager in previous.managers}
+    timed = [manager for manager in metadata.managers if manager.time]
+    if renewed := [manager for manager in timed if (manager.name, manager.time) not in known_times]:
+        return _choose_newest(renewed)
+
+    # The writer has written twice in one second, has scaled, or has only removed fields.
+    if gainers := _find_extra_fields(metadata, previous):
+        return _choose_newest([manager for manager in gainers if manager.time or manager.is_scaler])
+    if losers := _find_extra_fields(previous, metadata):  # anybody can remove a manager's field
+        is_status = all(manager.subresource == "status" for manager in losers)
+        return _UNKNOWN_WRITER._replace(subresource="status" if is_status else "")
+    if metadata.replicas != previous.replicas and (scalers := [one for one in metadata.managers if one.is_scaler]):
+        return _choose_newest(scalers)
+    just_now = [manager for manager in timed if manager.time > written_at - _SAME_MOMENT]
     if metadata.generation != previous.generation:
-        return _choose_newest([manager for manager in just_now if manager.subresource != "status"] or scalers)
+        return _choose_newest([manager for manager in just_now if manager.subresource != "status"])
     return _choose_newest([manager for manager in just_now if manager.subresource == "status"] or just_now)
+
+
+def _find_extra_fields(metadata: Metadata, other: Metadata) -> list[FieldManager]:
+    """Return the managers that have a field which they lack in the other version of the object."""
+    return [
+        manager
+        for manager in metadata.managers
+        if manager not in other.managers
+        if manager.list_fields().difference(*(one.list_fields() for one in other.managers if one.name == manager.name))
+    ]
 
 
 def _choose_newest(managers: Sequence[FieldManager]) -> FieldManager:
@@ -159,7 +186,7 @@ def _choose_newest(managers: Sequence[FieldManager]) -> FieldManager:
 
 
 def _is_by_kubernetes(event: LogEvent, writer: FieldManager) -> bool:
-    if writer.name:
+    if writer.name or writer.subresource:
         return writer.subresource == "status" or writer.name in KUBERNETES_MANAGERS
     kind, _, name = parts_of(event.key)
     return event.verb != "update" and (kind, name) in _IN_EVERY_NAMESPACE

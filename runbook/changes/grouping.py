@@ -28,6 +28,8 @@ _REPEAT_SECONDS = 3
 """A tool that writes an object again after a longer time has been started again."""
 _TOOLS_OF_MANY = ("kubectl", HELM)
 """Every team has these under the same name, so only the namespace tells their changes apart."""
+_TERRAFORM = "Terraform"
+"""One run writes under several names: each provider has its own, and `kubernetes_manifest` has another."""
 _DEFINITIONS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"
 
 
@@ -43,9 +45,11 @@ def group_changes(events: Iterable[LogEvent], read_value: ReadValue, since: floa
 
     Each change is whole, and is the same for every ``since``. Values that have no bearing on them are not read.
     """
-    grouper = _Grouper(Witness(read_value))
+    witness = Witness(read_value)
+    grouper = _Grouper(witness)
     is_needed = False
     for event in events:
+        witness.log_began_at = witness.log_began_at or event.time
         is_needed = is_needed or event.time >= since - _LOOK_BACK_SECONDS
         if event.end or not (event.key.startswith(CONSTANTLY_WRITTEN_KEYS) or event.verb == "expire"):
             grouper.take(event, is_needed=is_needed)
@@ -56,7 +60,7 @@ def group_changes(events: Iterable[LogEvent], read_value: ReadValue, since: floa
 class _Writer(NamedTuple):
     """What the writes of one change have in common."""
 
-    manager: str
+    name: str
     application: str = ""
     namespace: bytes = b""
     deletes: bool = False
@@ -80,20 +84,20 @@ class _Streaks:
         self.changes: list[Change] = []
         self._streaks: dict[_Writer, _Streak] = {}
 
-    def add(self, writer: _Writer, event: LogEvent, last_change_of_key: Change | None = None) -> Change:
+    def add(self, writer: _Writer, event: LogEvent, manager: str = "") -> Change:
         """Add a write to the writer's latest change, or begin another. Return that change."""
         streak = self._streaks.get(writer)
         if streak is None or event.time - streak.last_time > PAUSE_SECONDS:
-            streak = self._streaks[writer] = _Streak(event.time, event.time, self._begin(writer))
-        elif _has_lasted_too_long(streak, event) or _starts_over(streak, event, last_change_of_key):
-            streak.change, streak.times = self._begin(writer), {}
+            streak = self._streaks[writer] = _Streak(event.time, event.time, self._begin(writer, manager))
+        elif _has_lasted_too_long(streak, event) or _starts_over(streak, event):
+            streak.change, streak.times = self._begin(writer, manager), {}
         streak.last_time = max(streak.last_time, event.time)
         streak.times.setdefault(event.key, event.time)
         streak.change.writes.append(event)
         return streak.change
 
-    def _begin(self, writer: _Writer) -> Change:
-        self.changes.append(Change(writer.manager, writer.application))
+    def _begin(self, writer: _Writer, manager: str) -> Change:
+        self.changes.append(Change(manager, writer.application))
         return self.changes[-1]
 
 
@@ -102,12 +106,10 @@ def _has_lasted_too_long(streak: _Streak, event: LogEvent) -> bool:
     return streak.last_time < period_began_at and streak.began_at < period_began_at - PERIOD_SECONDS
 
 
-def _starts_over(streak: _Streak, event: LogEvent, last_change_of_key: Change | None) -> bool:
-    """Return True if a tool writes an object again after a while, or anybody does so after another's change of it."""
-    if event.key not in streak.times or event.verb in DELETION_VERBS:
-        return False
-    is_later = event.time - streak.times[event.key] > _REPEAT_SECONDS
-    return last_change_of_key is not streak.change or (is_later and bool(find_tool(streak.change.manager)))
+def _starts_over(streak: _Streak, event: LogEvent) -> bool:
+    """Return True if a tool writes an object again after a while."""
+    is_repeated = event.time - streak.times.get(event.key, event.time) > _REPEAT_SECONDS
+    return is_repeated and bool(find_tool(streak.change.manager))
 
 
 class _ApplicationWrite(NamedTuple):
@@ -128,7 +130,6 @@ class _Grouper:
         self._deletions: list[tuple[LogEvent, tuple[tuple[str, str], ...]]] = []
         """Each has its applications. Argo CD prunes before it applies, so a later write may show who has deleted it."""
         self._application_writes: dict[tuple[str, str], list[_ApplicationWrite]] = defaultdict(list)
-        self._last_change_of_key: dict[bytes, Change] = {}
         self._last_entry = 0
         self._same_revision: dict[int, list[LogEvent]] = defaultdict(list)
         """By entry, the writes after the first one. One revision is never in two changes."""
@@ -183,12 +184,12 @@ class _Grouper:
         if record:
             self._releases.add_record(record, event, evidence)
             return True
-        if change := self._releases.add_object(event, evidence):
-            self._last_change_of_key[event.key] = change
-        elif evidence.origin is Origin.OPERATOR:
+        if self._releases.add_object(event, evidence):
+            return True
+        if evidence.origin is Origin.OPERATOR:
             self.operator_writes.append(event)
             return False
-        elif event.verb in DELETION_VERBS:
+        if event.verb in DELETION_VERBS:
             self._deletions.append((event, tuple(evidence.applications.items())))
         else:
             self._add_put(event, evidence)
@@ -198,9 +199,9 @@ class _Grouper:
         tool = find_tool(evidence.manager)
         application = evidence.applications.get(tool, "")
         is_anonymous = not application and (tool in _TOOLS_OF_MANY or not evidence.manager)
-        writer = _Writer(evidence.manager, application, _find_namespace(event.key) if is_anonymous else b"")
-        change = self._streaks.add(writer, event, self._last_change_of_key.get(event.key))
-        self._last_change_of_key[event.key] = change
+        name = tool if tool == _TERRAFORM else evidence.manager
+        writer = _Writer(name, application, _find_namespace(event.key) if is_anonymous else b"")
+        change = self._streaks.add(writer, event, evidence.manager)
         if application:
             self._application_writes[tool, application].append(_ApplicationWrite(event.entry, event.time, change))
 

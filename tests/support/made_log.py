@@ -1,5 +1,6 @@
 """A write-ahead log that a test fills as API servers would, with field managers and a Lease for a clock."""
 
+import copy
 import json
 
 from runbook.changes.grouping import group_changes
@@ -36,8 +37,10 @@ def encode_protobuf(metadata, content):
     fields += [(13, proto((1, owner["kind"].encode()), (6, 1))) for owner in metadata.get("ownerReferences", ())]
     for entry in metadata["managedFields"]:
         time = [(4, proto((1, entry["time"])))] if entry["time"] else []
-        fields.append((17, proto((1, entry["manager"].encode()), *time, (8, entry["subresource"].encode()))))
-    return b"k8s\0" + proto((2, proto((1, proto(*fields)), (2, content))))
+        managed = (7, proto((1, json.dumps(entry["fieldsV1"]).encode())))
+        fields.append((17, proto((1, entry["manager"].encode()), *time, managed, (8, entry["subresource"].encode()))))
+    spec = proto((1, content["replicas"]), (2, content["version"].encode()))
+    return b"k8s\0" + proto((2, proto((1, proto(*fields)), (2, spec))))
 
 
 class MadeLog:
@@ -54,14 +57,28 @@ class MadeLog:
         self.put_value("leases/kube-system/a", json.dumps({"spec": {"renewTime": rfc3339(self.now)}}).encode())
 
     def write(self, name, manager="", subresource="", *, has_time=True, is_same=False, **more):
-        """Without a manager, no field manager is renewed, as when a field is only removed."""
-        metadata, content = self.objects.get(name, ({"managedFields": [], "generation": 0}, 0))
+        """Without a manager, no field manager is renewed, as when a field without a manager is removed."""
+        metadata, content = self.objects.get(name, ({"managedFields": [], "generation": 0}, {"replicas": 1}))
         managers = [e for e in metadata["managedFields"] if (e["manager"], e["subresource"]) != (manager, subresource)]
         if manager:
-            managers.append({"manager": manager, "subresource": subresource, "time": self.now * has_time})
+            fields = {"f:status" if subresource == "status" else "f:spec": {"f:a": {}, "f:b": {}}}
+            fields = {"f:spec": {"f:replicas": {}}} if subresource == "scale" else fields
+            entry = {"manager": manager, "subresource": subresource, "time": self.now * has_time, "fieldsV1": fields}
+            managers.append(entry)
         generation = metadata["generation"] + (subresource != "status" and not is_same)
         metadata = {**metadata, **more, "managedFields": managers, "generation": generation}
-        self.objects[name] = metadata, content if is_same else self.revision
+        written = {"replicas": self.revision} if subresource == "scale" else {"version": str(self.revision)}
+        return self._store(name, metadata, content if is_same else {"version": "", **content, **written})
+
+    def remove_field(self, name, manager):
+        """Remove a field of this manager. The API server renews no time for that."""
+        metadata, content = copy.deepcopy(self.objects[name])
+        (fields,) = next(e for e in metadata["managedFields"] if e["manager"] == manager)["fieldsV1"].values()
+        fields.popitem()
+        return self._store(name, metadata, {**content, "version": str(self.revision)})
+
+    def _store(self, name, metadata, content):
+        self.objects[name] = metadata, content
         return self.put_value(
             name, b"k8s:enc:a" if name.startswith(self.encrypted) else self.encode(*self.objects[name])
         )
@@ -90,10 +107,10 @@ class MadeLog:
         self.revision += 1
         return self.revision
 
-    def purge(self):
+    def purge(self, seconds=60):
         """Drop all entries, as etcd does with its oldest files."""
         self.requests, self.base = [], self.revision
-        self.wait(60)
+        self.wait(seconds)
 
     def open(self):
         entries = Entries()

@@ -79,13 +79,18 @@ def test_a_pause_or_a_repetition_begins_another_change(log, seconds, name, count
     assert len(list_changes(log)) == count
 
 
-def test_a_change_never_encloses_another_change_of_the_same_object(log):
-    first = log.write(PRICES, "script")
-    log.wait(2)
+def test_another_tools_write_of_the_same_object_does_not_split_a_change(log):
+    own = [log.write(WEB, "Terraform"), log.write(PRICES, "Terraform")]
+    log.wait(1)
     edit = log.write(PRICES, "kubectl-edit")
-    log.wait(2)
-    second = log.write(PRICES, "script")
-    assert list_changes(log) == [("script", [first]), ("kubectl-edit", [edit]), ("script", [second])]
+    log.wait(1)
+    own.append(log.write(PRICES, "Terraform"))
+    assert list_changes(log) == [("Terraform", own), ("kubectl-edit", [edit])]
+
+
+def test_the_field_managers_of_terraform_are_one_writer(log):
+    own = [log.write(WEB, "HashiCorp"), log.write(PRICES, "Terraform")]
+    assert list_changes(log) == [("HashiCorp", own)]
 
 
 def test_a_writer_that_never_pauses_gets_one_change_for_each_period(log):
@@ -135,6 +140,44 @@ def test_a_removed_field_is_not_blamed_on_the_last_writer(log):
     log.wait(6)
     removed = log.write(PRICES)
     assert list_changes(log) == [(ARGO, [applied]), ("", [removed])]
+
+
+@pytest.mark.parametrize(
+    ("manager", "subresource"),
+    [
+        pytest.param(ARGO, "", id="a tool"),
+        pytest.param(CONTROLLERS, "status", id="a status update"),
+        pytest.param(CONTROLLERS, "scale", id="an autoscaler"),
+    ],
+)
+def test_a_removed_field_is_not_blamed_on_a_writer_of_the_same_second(log, manager, subresource):
+    log.write(WEB, APPLY)
+    settle(log)
+    log.write(WEB, manager, subresource, has_time=subresource != "scale")
+    removed = log.remove_field(WEB, APPLY)
+    assert list_changes(log)[-1] == ("", [removed])
+
+
+@pytest.mark.parametrize("subresource", ["", "scale"], ids=["a recent writer", "an autoscaler"])
+def test_a_write_is_not_blamed_on_a_writer_from_before_the_log(log, subresource):
+    log.write(WEB, CONTROLLERS, subresource, has_time=not subresource)
+    log.purge(seconds=20)
+    removed = log.write(WEB)
+    assert list_changes(log) == [("", [removed])]
+
+
+def test_a_removed_field_is_not_blamed_on_an_earlier_scaler(log):
+    log.write(WEB, "kubectl", "scale", has_time=False)
+    settle(log)
+    removed = log.write(WEB)
+    assert list_changes(log) == [("", [removed])]
+
+
+def test_a_field_that_is_removed_from_the_status_is_no_change(log):
+    log.write(WEB, CONTROLLERS, "status")
+    settle(log)
+    log.remove_field(WEB, CONTROLLERS)
+    assert list_changes(log) == []
 
 
 def test_a_write_of_only_the_field_managers_is_no_change(log):
