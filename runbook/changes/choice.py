@@ -24,6 +24,7 @@ class ChosenChanges:
     """``unattributed`` are the changes of unknown writers at the same time that have written other objects."""
 
     log: ChangeLog
+    changes: Sequence[Change]
     revisions: RevisionList
     unattributed: Sequence[Change]
 
@@ -53,7 +54,7 @@ def choose_changes(logs: Sequence[ChangeLog], numbers: Collection[int], listing:
         if keys.isdisjoint(write.key for write in change.writes)
     ]
     revisions = RevisionList.of(write.revision for change in chosen for write in change.writes)
-    return ChosenChanges(log, revisions, unattributed)
+    return ChosenChanges(log, chosen, revisions, unattributed)
 
 
 def _not_found_error(number: int, changes: Sequence[Change], log: ChangeLog, listing: NextStep) -> Refused:

@@ -323,16 +323,25 @@ class Revert(Undelete):
     """The data that a restore has put in place, if the source is the data that the restore has replaced."""
     revisions: str = ""
     """The writes to undo, as a :class:`RevisionList`; "" for all writes up to ``through``."""
+    changes: tuple[str, ...] = ()
+    """The changes that these writes belong to, each as `NUMBER: WHAT`. They are only named."""
     unattributed: tuple[str, ...] = ()
     """The changes at the same time whose writers are unknown, each as `NUMBER: WHAT`. They are only named."""
 
-    verb, options = "revert", (*Undelete.options, "through", "restored", "revisions", "unattributed")
+    verb, options = "revert", (*Undelete.options, "through", "restored", "revisions", "changes", "unattributed")
     noun = "revert"
     question = "Revert these objects?"
     remains_after_undo = "changes that somebody has made since the revert stay"
 
     def __str__(self) -> str:
-        return "revert all that the mistake has changed" if self.selects_everything else f"revert {self.target}"
+        if self.revisions:
+            writes = "; ".join(f"change {change}" for change in self.changes) or f"the revisions {self.revisions}"
+            return f"revert {writes}" if self.selects_everything else f"revert {self.target} in {writes}"
+        if not self.selects_everything:
+            return f"revert {self.target}"
+        recovery = parse_recovery(self.source)
+        beginning = recovery.until if recovery and recovery.until else "the backup"
+        return f"revert all that anybody has changed after {beginning}, up to {self.through}"
 
     @property
     def mistake(self) -> str:
@@ -512,7 +521,7 @@ FORMS: Forms = {
     ),
     Revert: Form(
         f"{_COMMON_FIELDS} source encryption_config store_endpoint store_region partial via through restored",
-        when_set="revisions unattributed",
+        when_set="revisions changes unattributed",
         left_out="identity_file",
     ),
     RevertManifests: Form(f"{_COMMON_FIELDS} source components data_dir sha256"),

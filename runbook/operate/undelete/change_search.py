@@ -20,7 +20,7 @@ from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import Plan, RestorePlan, Snapshot
 from runbook.model.repairs import Revert
 from runbook.operate.forks.earlier_logs import LogSearch
-from runbook.view.history_changes import describe_change
+from runbook.view.history_changes import describe_author, describe_change
 
 
 class FoundChanges(NamedTuple):
@@ -52,9 +52,12 @@ def find_changes(
     unattributed = tuple(
         f"{change.number}: {describe_change(change)}" for change in chosen.unattributed if _concerns(change, names)
     )
+    changes = tuple(f"{one.number}: by {describe_author(one)}, {describe_change(one)}" for one in chosen.changes)
     revisions = chosen.revisions
     selecting = [
-        replace(entry, through=str(revisions.last), revisions=str(revisions), unattributed=unattributed)
+        replace(
+            entry, through=str(revisions.last), revisions=str(revisions), changes=changes, unattributed=unattributed
+        )
         for entry in entries
     ]
     return FoundChanges(selecting, str(revisions.first - 1), chosen.log.source)

@@ -118,6 +118,6 @@ class SavedReverts:
     def _hash_of_source(self) -> str:
         """A hash of all that says which states are compared, except the end of the mistake."""
         entry = self.entries[0]
-        shared = {field.name for field in fields(Undelete)} | {"through", "revisions", "unattributed"}
+        shared = {field.name for field in fields(Undelete)} | {"through", "revisions", "changes", "unattributed"}
         own = [getattr(entry, field.name) for field in fields(Revert) if field.name not in shared]
         return hashlib.sha256(repr([entry.source, *filter(None, own)]).encode()).hexdigest()[:8]

@@ -8,6 +8,7 @@ import pytest
 from runbook.base.errors import NoSuchState, Refused
 from runbook.discovery.repair_writer import UndeleteDraft
 from runbook.model.plan_keys import values_by_key
+from runbook.model.repairs import Revert
 from runbook.operate.forks.earlier_logs import LogSearch
 from runbook.operate.undelete import deleted_objects
 from runbook.operate.undelete.deletion_sources import DeletionSources
@@ -65,6 +66,55 @@ def test_what_others_have_written_between_the_revisions_stays(shop):
         "prices": {"value": "good", "other": "after"},
         "limits": {"value": "good", "other": "before"},
     }
+
+
+@pytest.mark.parametrize(
+    ("between", "last", "reverted"),
+    [
+        pytest.param(
+            {"value": "bad", "other": "edited"},
+            {"value": "worse", "other": "edited"},
+            {"value": "good", "other": "edited"},
+            id="another field",
+        ),
+        pytest.param({"value": "bad"}, {"value": "worse"}, {"value": "good"}, id="a removed field"),
+        pytest.param(
+            {"value": "by hand", "other": "old"},
+            {"value": "worse", "other": "old"},
+            {"value": "by hand", "other": "old"},
+            id="a field that the change overwrites again",
+        ),
+    ],
+)
+def test_a_write_between_two_writes_of_the_same_object_stays(shop, between, last, reverted):
+    own = [put(shop, "prices", value="bad", other="old")]
+    put(shop, "prices", **between)
+    own.append(put(shop, "prices", **last))
+    assert list_requests(select_change(shop, own)) == {"prices": reverted}
+    shop.compact()
+    assert list_requests(select_change(shop, own)) == {"prices": reverted}, "from the saved copy"
+
+
+def test_an_object_that_somebody_has_deleted_between_two_writes_does_not_come_back(shop):
+    own = [put(shop, "prices", value="bad"), put(shop, "access", value="bad")]
+    delete(shop, "access")
+    own += [put(shop, "access", value="worse"), delete(shop, "access")]
+    assert list_work(select_change(shop, own)) == {"prices": "update"}
+
+
+def test_an_object_that_somebody_has_created_between_two_writes_keeps_that_content(shop):
+    own = [delete(shop, "prices")]
+    put(shop, "prices", value="by hand")
+    own.append(put(shop, "prices", value="bad"))
+    assert list_requests(select_change(shop, own)) == {"prices": {"value": "by hand"}}
+
+
+def test_the_end_of_the_changes_own_deletion_is_not_somebody_elses_write(shop):
+    shop.put(make_object("ConfigMap", "prices", {"uid": "prices", "deletionTimestamp": "2026-04-09T14:00:00Z"}))
+    own = [mark_revision(shop)]
+    delete(shop, "prices")
+    own.append(put(shop, "prices", value="bad"))
+    assert list_requests(select_change(shop, own)) == {"prices": {"value": "good", "other": "old"}}
 
 
 def test_a_name_narrows_the_change_and_never_widens_it(shop):
@@ -130,6 +180,24 @@ def test_revisions_that_do_not_fit_are_refused(keys):
         build_plan("/registry/", "member://freshest?until=4", **keys)
 
 
+@pytest.mark.parametrize(
+    ("target", "keys", "description"),
+    [
+        pytest.param("/registry/", {}, "all that anybody has changed after 4, up to 7", id="two moments"),
+        pytest.param("/registry/", {"revisions": "5,7"}, "the revisions 5,7", id="revisions"),
+        pytest.param(
+            "namespace/shop",
+            {"revisions": "5,7", "changes": ["5: by helm, 1 updated: a", "7: by k9s, 1 deleted: b"]},
+            "namespace/shop in change 5: by helm, 1 updated: a; change 7: by k9s, 1 deleted: b",
+            id="a part of two changes",
+        ),
+    ],
+)
+def test_a_revert_says_what_it_undoes(target, keys, description):
+    entry = Revert(target, source="member://freshest?until=4", through="7", **keys)
+    assert str(entry) == f"revert {description}"
+
+
 def test_a_helm_upgrade_gets_its_revision_but_an_edit_during_its_wait_gets_none(world):
     good, bad = test_helm.make_chart("good"), test_helm.make_chart("bad")
     world.put(make_object("Namespace", "shop"), *good, test_helm.make_record(1, "deployed", "good"))
@@ -144,7 +212,9 @@ def test_a_helm_upgrade_gets_its_revision_but_an_edit_during_its_wait_gets_none(
 
 
 def test_the_command_writes_a_plan_with_the_revisions_and_names_the_revocation(shop, monkeypatch, tmp_path):
-    log = MadeLog(revision=mark_revision(shop) - 1)
+    log = MadeLog(revision=mark_revision(shop) - 3)
+    log.write("configmaps/shop/prices")
+    log.wait(60)
     number = log.write("configmaps/shop/prices", "argocd")
     put(shop, "prices", value="bad")
     revoked = log.delete("configmaps/shop/access")
@@ -167,6 +237,7 @@ def test_the_command_writes_a_plan_with_the_revisions_and_names_the_revocation(s
     plan = planfile.load(tmp_path / "revert.yaml", repairs=True)
     packed = deleted_objects.capture_deleted_objects(plan, io.StringIO()).deleted_objects
     assert list_work(packed) == {"prices": "update"}
+    assert str(plan.repair[0]) == f"revert change {number}: by argocd, 1 updated: configmaps/shop/prices"
     note = find_note(packed, "unattributed-changes")
     assert "configmaps/shop/access" in note.saw
     assert f"--change {revoked}" in note.do
