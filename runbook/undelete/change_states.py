@@ -118,7 +118,7 @@ def read_change(revisions: RevisionList, open_at: Callable[[int], tuple[Deletion
 
     A change can outlast a compaction, so the data at its end may lack its first writes.
     """
-    spans: dict[bytes, list[_Span]] = defaultdict(list)
+    spans: defaultdict[bytes, list[_Span]] = defaultdict(list)
     indexes = []
     remaining = revisions.last
     while remaining:
