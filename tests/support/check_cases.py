@@ -1,7 +1,9 @@
 """Read a case of a check: hosts that are healthy but for the answers in a YAML file, and the findings to expect.
 
-``CONTRIBUTING.md`` describes the files. A command is named as it is typed, but without options like ``--name=value``; a
-script by its name, or by its name and its first or last argument.
+``docs/dev/recipes.md`` describes the files.
+
+A command is named as it is typed, but without options like ``--name=value``. A script is named by its name, or by
+its name and its first or last argument.
 """
 
 from __future__ import annotations

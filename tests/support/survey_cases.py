@@ -1,4 +1,4 @@
-"""Build facts from a case file. CONTRIBUTING.md, "Add a cause", has an example.
+"""Build facts from a case file. docs/dev/recipes.md, "Add a cause", has an example.
 
 ==============  ======================================================================================
 control_planes  how many healthy ones the case begins with; 3 by default

@@ -1,4 +1,4 @@
-"""The recipes of CONTRIBUTING.md: each adds one file, or one place, to a copy of the program and finds it working."""
+"""The recipes of docs/dev/recipes.md work. Each test follows one recipe in a copy of the program."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ import runbook
 pytestmark = pytest.mark.slow
 
 PLAN = Path(__file__).parents[2] / "plans" / "ha.yaml"
-PAGE = Path(__file__).parents[2] / "CONTRIBUTING.md"
+PAGE = Path(__file__).parents[2] / "docs/dev/recipes.md"
 CHECK_IMPORTS = """from collections.abc import Iterator, Sequence
 from runbook.hosts.commands import is_node, read_only_command
 from runbook.model.check import Answers, Check, hosts_that_answered
@@ -197,7 +197,7 @@ def test_a_step_that_leaves_a_file_behind_fails_its_test(copy: Copy) -> None:
 
 def examples(subject: str = "step") -> list[str]:
     """The Python texts of the recipe for a step, or for another subject."""
-    recipe = PAGE.read_text().partition(f"### Add a {subject}")[2].partition("\n### ")[0]
+    recipe = PAGE.read_text().partition(f"## Add a {subject}")[2].partition("\n## ")[0]
     return [part.partition("```")[0] for part in recipe.split("```python\n")[1:]]
 
 

@@ -1,4 +1,4 @@
-"""Run all cases in ``cases/``: one thing is wrong, and its check alone reports it. See ``CONTRIBUTING.md``."""
+"""Run all cases in ``cases/``: one thing is wrong, and its check alone reports it. See the recipes."""
 
 from __future__ import annotations
 
@@ -121,8 +121,8 @@ def test_every_check_has_a_case_of_its_worst_severity() -> None:
         assert max(severities, key=SCALE.index) is CHECKS[reference].severity, reference
 
 
-def test_the_example_in_contributing_md(tmp_path: Path) -> None:
-    text = (Path(__file__).parents[3] / "CONTRIBUTING.md").read_text()
+def test_the_example_in_the_recipe(tmp_path: Path) -> None:
+    text = (Path(__file__).parents[3] / "docs/dev/recipes.md").read_text()
     path = tmp_path / "kubelet-active" / "example.yaml"
     path.parent.mkdir()
     path.write_text(text.partition("# Add a check")[2].partition("```yaml\n")[2].partition("```")[0])

@@ -1,4 +1,4 @@
-"""The example under "Add a cause" in CONTRIBUTING.md works as it stands there."""
+"""The example under "Add a cause" in docs/dev/recipes.md works as it stands there."""
 
 import re
 import shutil
@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[3]
 
 @pytest.mark.slow
 def test_the_recipe_for_adding_a_cause_works_as_written(tmp_path):
-    recipe = (ROOT / "CONTRIBUTING.md").read_text().partition("### Add a cause")[2]
+    recipe = (ROOT / "docs/dev/recipes.md").read_text().partition("## Add a cause")[2]
     row, case, *_ = re.findall(r"```\w+\n(.*?)```", recipe, re.DOTALL)
     shutil.copytree(ROOT / "runbook", tmp_path / "runbook")
     with (tmp_path / "runbook/survey/causes/kubelet.py").open("a") as catalogue:
