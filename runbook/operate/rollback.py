@@ -87,7 +87,8 @@ def rollback(run: runs.Run, options: RollbackOptions, progress: ProgressView, co
 
     with run.locked() as journal:
         history = replay(journal.lines)
-        if journal.lines[-1:] != line_before_prompt:
+        has_moved_on = journal.lines[-1:] != line_before_prompt
+        if has_moved_on:
             raise preconditions.moved_on_error(history, run.id)
         if options.approve_local:
             history = replace(history, unapproved_digest="")
@@ -115,8 +116,8 @@ def _require_consent_after_revival(engine: Engine, options: RollbackOptions, con
     had_served = engine.history.may_have_served
     engine.look_at_outage()
     history = engine.history
-    is_same_direction = history.generation.data_to_restore == options.data_to_restore
-    if had_served or is_same_direction or not history.may_have_served:
+    has_found_revival = history.may_have_served and not had_served
+    if not has_found_revival or _is_already_heading_there(history, options):
         return
     preconditions.require_rollback_allowed(
         history, history.run_id, discard=options.discard_writes, data_to_restore=options.data_to_restore
@@ -138,25 +139,52 @@ def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, c
     if options.approve_local:
         plan, _ = load_plan_and_inputs(run, history)
         script_directory.warn_of_missing_scripts(plan, history)
-    is_same_direction = history.generation.data_to_restore == options.data_to_restore
-    if consent.ask and history.generation.is_rollback and is_same_direction:
+    if consent.ask and _continues_late_rollback(history, options):
         plan, inputs = load_plan_and_inputs(run, history)
         ask_before_continuing(consent, plan, inputs, history, options.without)
-    # Somebody else may have let clients use the data before the journal has the swap as done.
-    was_served_by_revival = history.was_revived and history.may_have_served and not history.is_on_fresh_hosts
-    if consent.ask and (history.is_data_exposed or was_served_by_revival) and not is_same_direction:
-        plan, inputs = load_plan_and_inputs(run, history)
-        assessor = partial(_assess_own_data, source_host=options.generation_options.source_host)
-        assess = partial(connect_and_assess, assessor, plan, inputs, history, options.without)
-        assessment = assess()
-        consent.request(replace(assessment, question=lambda: "\n".join([assessment.question(), *warning_rows])))
-        if not history.in_outage:
-            consent.ask_until_covered(assess)
-    elif consent.ask and history.is_on_fresh_hosts and history.may_have_served and not history.consented:
+    if consent.ask and _discards_writes(history, options):
+        _ask_about_discarded_writes(run, history, options, consent, warning_rows)
+    elif consent.ask and _needs_consent_to_empty_machines(history):
         consent.ask("\n".join([_format_empty_machines_question(history), *warning_rows]))
     else:
         for warning in warnings:
             terminal.warn(warning)
+
+
+def _is_already_heading_there(history: RunHistory, options: RollbackOptions) -> bool:
+    """Return True if the newest generation brings back the data that this command asks for."""
+    return history.generation.data_to_restore == options.data_to_restore
+
+
+def _continues_late_rollback(history: RunHistory, options: RollbackOptions) -> bool:
+    """Return True if an earlier command has begun this very rollback, after clients had used the data."""
+    return history.generation.is_rollback and _is_already_heading_there(history, options)
+
+
+def _discards_writes(history: RunHistory, options: RollbackOptions) -> bool:
+    """Return True if this command begins to replace data that clients may have written to."""
+    # Somebody else may have let clients use the data before the journal has the swap as done.
+    was_served_by_revival = history.was_revived and history.may_have_served and not history.is_on_fresh_hosts
+    was_used = history.is_data_exposed or was_served_by_revival
+    return was_used and not _is_already_heading_there(history, options)
+
+
+def _needs_consent_to_empty_machines(history: RunHistory) -> bool:
+    """Return True if clients may have used the cluster on the new machines, and nobody has agreed yet to end it."""
+    return history.is_on_fresh_hosts and history.may_have_served and not history.consented
+
+
+def _ask_about_discarded_writes(
+    run: runs.Run, history: RunHistory, options: RollbackOptions, consent: Consent, warning_rows: Sequence[str]
+) -> None:
+    """Show what the rollback discards, and ask. While clients can still write, ask until the answer covers it all."""
+    plan, inputs = load_plan_and_inputs(run, history)
+    assessor = partial(_assess_own_data, source_host=options.generation_options.source_host)
+    assess = partial(connect_and_assess, assessor, plan, inputs, history, options.without)
+    assessment = assess()
+    consent.request(replace(assessment, question=lambda: "\n".join([assessment.question(), *warning_rows])))
+    if not history.in_outage:
+        consent.ask_until_covered(assess)
 
 
 def _assess_own_data(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts, source_host: str) -> Assessment:
@@ -175,9 +203,10 @@ def _list_warnings(run: runs.Run, history: RunHistory, options: RollbackOptions)
         f"{cluster_api.DANGER}; {cluster_api.advise_pausing(cluster, restores=not history.repairs)}"
         for cluster in clusters_in_findings(history.findings)
     ]
+    may_skip_undos = bool(history.own_steps) and not options.approve_local
     if options.data_to_restore == RESTORED_DATA:
         warnings.append(own_steps.describe_not_repeated(history))
-    elif history.own_steps and not options.approve_local:
+    elif may_skip_undos:
         plan, _ = load_plan_and_inputs(run, history)
         warnings.append(own_steps.describe_unapproved_undos(history, plan))
     return [warning for warning in warnings if warning]
@@ -199,13 +228,16 @@ def _require_usable_source(history: RunHistory, options: RollbackOptions) -> Non
     generation = history.generation
     if not source:
         return
+    is_absent = source in (*options.without, *history.absent)
+    rebuilds_from_one_host = history.may_have_served or generation.is_rollback
+    has_chosen_another = _is_already_heading_there(history, options) and generation.source_host not in ("", source)
     if source not in history.members:
         why = f"the run has no such node; its nodes are {listed(history.members)}"
-    elif source in (*options.without, *history.absent):
+    elif is_absent:
         why = "that node is absent, so its data cannot be read"
-    elif not (history.may_have_served or generation.is_rollback):
+    elif not rebuilds_from_one_host:
         why = "no restored API server was started, so each host gets its own old data back"
-    elif generation.data_to_restore == options.data_to_restore and generation.source_host not in ("", source):
+    elif has_chosen_another:
         why = f"this rollback has already chosen the data of {generation.source_host}"
     else:
         return
