@@ -3,22 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 from runbook.guidance import stakes
 from runbook.model import check_ids
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import SALVAGED_SOURCE, Finding, Severity
+from runbook.model.observations import Alarms, Voters
 from runbook.model.stakes import DataState, RollbackProspect
 from runbook.runs.run_history import RunHistory
-
-
-@dataclass(frozen=True)
-class Voters:
-    """The voting members before a repair, and the check's sentence about them."""
-
-    serving: frozenset[str]
-    down: frozenset[str]
-    description: str
 
 
 def alarms_before_repair(history: RunHistory) -> frozenset[str] | None:
@@ -45,7 +36,7 @@ def _did_final_count_find_data(history: RunHistory) -> bool:
 
 def was_salvaged(history: RunHistory) -> bool:
     """Return True if the old data is a damaged disk, from which the restored data was salvaged."""
-    return not history.generation.is_rollback and any(finding.data.get("salvaged") for finding in history.findings)
+    return not history.generation.is_rollback and any(finding.has_mark(SALVAGED_SOURCE) for finding in history.findings)
 
 
 def hosts_with_damaged_data(history: RunHistory) -> list[str]:
@@ -64,12 +55,7 @@ def has_no_way_back(history: RunHistory) -> bool:
 
 def voters_before_repair(history: RunHistory) -> Voters | None:
     """Return the members before a repair; None if the journal does not have them."""
-    for finding in reversed(history.findings):
-        serving = finding.data.get("serving")
-        down = finding.data.get("down")
-        if finding.check == check_ids.QUORUM and isinstance(serving, list) and isinstance(down, list):
-            return Voters(frozenset(map(str, serving)), frozenset(map(str, down)), finding.saw)
-    return None
+    return next(reversed(Voters.among(history.findings)), None)
 
 
 def hosts_with_other_data(history: RunHistory) -> set[str]:
@@ -84,7 +70,4 @@ def warns_of_other_data(finding: Finding) -> bool:
 
 def noted_alarms(findings: Iterable[Finding]) -> frozenset[str] | None:
     """Return the alarms that a run's first checks have seen; None if they have not looked."""
-    for found in findings:
-        if found.check == check_ids.ALARMS_BEFORE and isinstance(kinds := found.data.get("alarms"), list):
-            return frozenset(map(str, kinds))
-    return None
+    return next((alarms.kinds for alarms in Alarms.among(findings)), None)

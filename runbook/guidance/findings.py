@@ -157,7 +157,7 @@ def problems_to_read(findings: Sequence[Finding], other_findings: Sequence[Findi
     Left out is what the run takes care of, and what else a rollback would need if there is no data to return to.
     """
     problems = [finding for finding in findings if finding.severity != "ok" and not finding.has_mark(NO_ACTION)]
-    if any(finding.has_mark(NO_WAY_BACK) or finding.data.get("salvaged") for finding in (*findings, *other_findings)):
+    if any(finding.rules_out_old_data for finding in (*findings, *other_findings)):
         return [
             finding
             for finding in problems

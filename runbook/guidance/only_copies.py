@@ -18,6 +18,7 @@ from runbook.model import check_ids
 from runbook.model.generation import generation_tag
 from runbook.model.hidden_directories import HiddenDirectory, repair_tag
 from runbook.model.kept_files import MANIFESTS_ENDING, Evidence, KeepReason, Verdict
+from runbook.model.observations import LossFigures
 from runbook.model.repair_order import nodes_discarding_writes
 from runbook.model.run_status import ROLLBACK_STATUSES
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
@@ -67,7 +68,7 @@ def _judge_former_member(history: RunHistory, host: str) -> Evidence | KeepReaso
     if any(finding.check == check_ids.NEWER_DATA and finding.host == host for finding in history.findings):
         return Evidence.NOTHING_LOST
     voters = voters_before_repair(history)
-    if voters and host in voters.serving | voters.down:
+    if voters and host in (*voters.serving, *voters.down):
         return Evidence.IN_QUORUM
     return KeepReason.UNCOMPARED
 
@@ -164,8 +165,10 @@ def _was_shown(generation: RunHistory, count: LossCount, accepted: Stakes) -> bo
     """
     is_only_history = isinstance(count.amount, Counted) and count.member in accepted.hosts
     had_quorum = accepted.service in (ServiceLevel.ETCD, ServiceLevel.API)
-    finding = None if generation.generation.is_rollback else stakes.find_loss_finding(generation.findings)
-    was_compared = bool(finding and finding.data.get("compared_with") == count.member)
+    compared_with = (
+        "" if generation.generation.is_rollback else LossFigures.first_among(generation.findings).compared_with
+    )
+    was_compared = bool(compared_with) and compared_with == count.member
     if accepted.loss is None or not (is_only_history or was_compared):
         return False
     return (had_quorum and accepted.uncompared is None) or not _find_lost_objects(count).exceeds(accepted.loss)

@@ -171,7 +171,7 @@ def describe_etcd_service(history: RunHistory) -> str:
     all_voters = {*voters.serving, *voters.down, *repair_order.newcomers(history.repairs)}
     touched = {repair.target for repair in history.repairs}
     silent_hosts = host_facts.silent_hosts(host_facts.gather_facts(history.lines, history))
-    untouched_voters = voters.serving - touched - set(silent_hosts)
+    untouched_voters = set(voters.serving) - touched - set(silent_hosts)
     # A target that is no member's name, such as an alarm or an ID, may concern any of them.
     if touched <= all_voters and 2 * len(untouched_voters) > len(all_voters):
         names = listed(sorted(untouched_voters))

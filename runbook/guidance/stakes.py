@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any
 
 from runbook.comparison.count import parse_newer_copies
 from runbook.guidance.findings import problems_to_read
 from runbook.model import check_ids
 from runbook.model.events import Event
 from runbook.model.finding import NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
+from runbook.model.observations import ClusterState, LossFigures
 from runbook.model.plan import Plan
-from runbook.model.stakes import DataState, Loss, OldData, RollbackProspect, ServiceLevel, Stakes
+from runbook.model.stakes import DataState, OldData, RollbackProspect, ServiceLevel, Stakes
 from runbook.model.step import RunInputs
 from runbook.runs.entries import CheckResult
 from runbook.runs.journal import Line
@@ -97,22 +97,13 @@ def _recorded_stakes(history: RunHistory, key: str) -> Stakes | None:
     return Stakes.from_stored(looks[-1].get(key)) if looks else None
 
 
-def find_loss_finding(findings: Sequence[Finding]) -> Finding | None:
-    """Return the finding with the source's age, and with the counts of the loss if there are any."""
-    for finding in findings:
-        if finding.check == check_ids.WHAT_IS_LOST and ("taken" in finding.data or "created" in finding.data):
-            return finding
-    return None
-
-
 def _stakes_from_findings(findings: Sequence[Finding], members: Sequence[str]) -> Stakes:
     """Return what is at stake according to these findings.
 
     A check states its part in ``Finding.stakes``. The journal does not keep that field, so the stakes are also worked
     out from the findings' data.
     """
-    loss_finding = find_loss_finding(findings)
-    figures = loss_finding.data if loss_finding else {}
+    figures = LossFigures.first_among(findings)
     stated = Stakes()
     for finding in findings:
         if finding.stakes:
@@ -125,20 +116,21 @@ def _stakes_from_findings(findings: Sequence[Finding], members: Sequence[str]) -
         stated,
         service=_infer_service(findings, figures),
         old_data=old_data,
-        loss=Loss.from_figures(figures),
+        loss=figures.loss,
         newer_copies=_find_newer_copies(findings),
         rollback=_infer_rollback(findings, [old_data.get(name) for name in members]),
     )
 
 
-def _infer_service(findings: Sequence[Finding], figures: Mapping[str, Any]) -> ServiceLevel | None:
+def _infer_service(findings: Sequence[Finding], figures: LossFigures) -> ServiceLevel | None:
     for finding in findings:
-        if finding.check == check_ids.RESTORE_NEEDED and finding.stakes:
+        seen = ClusterState.of(finding)
+        if seen and finding.stakes:
             return finding.stakes.service
-        if finding.check == check_ids.RESTORE_NEEDED and finding.severity is Severity.WARNS:
-            return None if "hosts" in finding.data else ServiceLevel.API
+        if seen and finding.severity is Severity.WARNS:
+            return None if seen.hosts_with_other_data else ServiceLevel.API
     # A journal lacks the finding about a failing cluster. If no etcd has listed its keys, it was down.
-    return ServiceLevel.DOWN if "why" in figures and "created" not in figures else None
+    return ServiceLevel.DOWN if figures.was_uncountable else None
 
 
 def _find_newer_copies(findings: Sequence[Finding]) -> tuple[str, ...]:
@@ -154,7 +146,7 @@ def _infer_rollback(
     states = {data.state if data else None for data in old_data_of_members}
     if states == {DataState.NONE}:
         return RollbackProspect.NO_DATA
-    if any(finding.has_mark(NO_WAY_BACK) or finding.data.get("salvaged") for finding in findings):
+    if any(finding.rules_out_old_data for finding in findings):
         return RollbackProspect.DATA_DAMAGED
     if any(finding.check == check_ids.WAY_BACK for finding in problems_to_read(findings)):
         return RollbackProspect.DOUBTFUL

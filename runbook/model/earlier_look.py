@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-NAMED_MEMBERS = "named_members"
-"""In the data of a finding of ``Peers``: by host, the members that its files and the snapshot have named."""
 HAD_QUORUM = {"had_quorum": True}
 """The ``data`` of the finding of ``NewerDisk`` that the backup's cluster has a quorum."""
 
@@ -17,7 +15,7 @@ class EarlierLook:
 
     snapshot_revision: int | None = None
     named_members: Mapping[str, object] = field(default_factory=dict, hash=False)
-    """As the journal has them under :data:`NAMED_MEMBERS`. An adopted journal is from a host, so this is untrusted."""
+    """As the journal has them in ``NamedMembers``. An adopted journal is from a host, so this is untrusted."""
     did_etcd_serve: bool = False
     """Before a repair, a member was seen to serve."""
     had_quorum: bool = False

@@ -71,6 +71,8 @@ NO_OLD_DATA: Mapping[str, Any] = {**SETTLED_BY_RESTORE, "no_old_data": True}
 """The ``data`` of the warning that a host has no data to set aside."""
 NO_WAY_BACK: Mapping[str, Any] = {"no_way_back": True}
 """The ``data`` of the warning that no host has old data that a rollback could read."""
+SALVAGED_SOURCE: Mapping[str, Any] = {"salvaged": True}
+"""In the data of a warning: the restored data was salvaged from the old data, which is damaged."""
 EARLIER_RUN_DATA: Mapping[str, Any] = {"earlier_run_data": True}
 """In the data of a warning: the host has data of an earlier run, so the cluster may have been restored."""
 OBSTACLE = "obstacle"
@@ -165,6 +167,11 @@ class Finding:
     def is_ignorable(self) -> bool:
         """True if it blocks, and ``--ignore-check`` would pass it. No guard has seen a silent host."""
         return self.severity is Severity.BLOCKS and bool(self.if_ignored) and not self.silent
+
+    @property
+    def rules_out_old_data(self) -> bool:
+        """True if it says that no host has old data which a rollback could read."""
+        return self.has_mark(NO_WAY_BACK) or self.has_mark(SALVAGED_SOURCE)
 
     def is_bare_pass(self, hosts: Sequence[str]) -> bool:
         """Return True if it only says that all is well, on one of these hosts or with the whole plan."""

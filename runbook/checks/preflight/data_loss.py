@@ -37,8 +37,9 @@ from runbook.etcd_files.wal.writes import printable_key
 from runbook.members.recovery.raft_order import Standing
 from runbook.model import check_ids
 from runbook.model.check import Answers
-from runbook.model.finding import Finding, Rank, Severity
+from runbook.model.finding import SALVAGED_SOURCE, Finding, Rank, Severity
 from runbook.model.generation import BUMP_UNIT
+from runbook.model.observations import LossFigures
 from runbook.model.plan import Node, Plan
 from runbook.model.recovery_report import Note, RecoveryReport
 from runbook.model.stakes import CHANGED_NODES, Stakes
@@ -78,10 +79,9 @@ class _RestoredData:
     foreign: tuple[str, ...] = ()
     stakes: Stakes | None = None
 
-    def data(self) -> dict[str, Any]:
+    def data(self, why: str | None = None) -> dict[str, Any]:
         stamp = datetime.fromtimestamp(self.timestamp, UTC).isoformat(timespec="seconds") if self.timestamp else ""
-        optional = {"dated": self.dated, "compared_with": self.compared_with, "foreign": list(self.foreign)}
-        return {"taken": stamp, **{key: value for key, value in optional.items() if value}}
+        return LossFigures(stamp, self.dated, self.compared_with, self.foreign, why=why).as_data()
 
 
 class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
@@ -96,8 +96,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
     def judge_content(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Report what the restore loses. This only warns: the responder decides which losses are acceptable.
 
-        The first finding has the figures: ``taken``, the counts if there are any, and ``why`` they are missing or may
-        be too low. Each hazard has a finding of its own.
+        The first finding has the :class:`LossFigures`. Each hazard has a finding of its own.
         """
         listings = [
             (node, parse_live_keys(listing.keys, listing.identity)) for node, listing in KEY_LISTING.of(answers).items()
@@ -105,7 +104,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
         running = {node.name: member for node, member in listings if member and member.revision}
         revisions = running_keys.revisions_at_stake(list(running.values()))
         findings = list(self._describe_loss(plan, content, listings, now))
-        if findings and (compared_with := findings[0].data.get("compared_with")):
+        if compared_with := LossFigures.first_among(findings).compared_with:
             # Another member's revision may be higher, but of another history.
             revisions = replace(revisions, revision=running[compared_with].revision)
         for finding in findings:
@@ -167,7 +166,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
     ) -> Iterator[Finding]:
         """Report the loss for salvaged data. There are no counts, because a zero would claim more than is known."""
         source = _date_built_snapshot({}, content, now)
-        data = {**source.data(), "why": SALVAGED, "salvaged": True}
+        data = {**source.data(why=SALVAGED), **SALVAGED_SOURCE}
         yield self.warns(
             "",
             f"{source.description}; {SALVAGED}",
@@ -331,7 +330,7 @@ class WhatIsLost(ContentCheck, id=check_ids.WHAT_IS_LOST):
 
     def _report_without_counts(self, content: Content, source: _RestoredData, why: str, do: str) -> Iterator[Finding]:
         saw = f"{source.description}; cannot find out what has changed since then: {why}"
-        yield replace(self.warns("", saw, do, {**source.data(), "why": why}), stakes=source.stakes)
+        yield replace(self.warns("", saw, do, source.data(why)), stakes=source.stakes)
         yield from self._warn_of_unfinished_jobs(content)
 
     def _warn_of_unfinished_jobs(self, content: Content) -> Iterator[Finding]:

@@ -19,9 +19,12 @@ from runbook.etcd_files.format.content import Content
 from runbook.model import check_ids
 from runbook.model.check import Answers
 from runbook.model.finding import NO_ACTION, Finding, Rank, Severity
+from runbook.model.observations import ClusterState
 from runbook.model.plan import Plan
 from runbook.model.stakes import ServiceLevel, Stakes
 from runbook.model.step import RunInputs
+
+FAILING = ClusterState("failing")
 
 
 class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_ids.RESTORE_NEEDED):
@@ -44,10 +47,7 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
         return snapshot_content.read_snapshot_content(plan, inputs)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Warn if the cluster is healthy, and if it is not the snapshot's cluster. Never block.
-
-        ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.find_mismatch``.
-        """
+        """Warn if the cluster is healthy, and if it is not the snapshot's cluster. Never block."""
         findings = list(self._judge_state(plan, answers))
         stakes = Stakes(service=_service_level(answers, find_empty_hosts(plan, findings)))
         for finding in findings:
@@ -69,9 +69,9 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
         failing = [node.name for node in plan.nodes if node in down]
         errors = dict.fromkeys(error for status in statuses.values() for error in status.errors)
         if failing:
-            yield self.ok("", f"etcd or the API server does not answer on {', '.join(failing)}", {"state": "failing"})
+            yield self.ok("", f"etcd or the API server does not answer on {', '.join(failing)}", FAILING.as_data())
         elif errors:
-            yield self.ok("", f"etcd reports: {'; '.join(errors)}", {"state": "failing"})
+            yield self.ok("", f"etcd reports: {'; '.join(errors)}", FAILING.as_data())
         else:
             yield self._warn_of_serving_cluster(plan, is_identified=bool(identities))
 
@@ -85,7 +85,7 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
         serving = {node.name for node in find_serving_members(answers)}
         for reason in dict.fromkeys(filter(None, reasons.values())):
             hosts = [host for host in reasons if reasons[host] == reason]
-            data = {"state": reason, "hosts": hosts}
+            data = ClusterState(reason, tuple(hosts)).as_data()
             if reason == identity.EMPTY:
                 yield self._warn_of_empty_cluster(plan, hosts, data)
                 continue
@@ -118,15 +118,15 @@ class RestoreNeeded(Surveyed, LookingCheck[Content | UnreadSnapshot], id=check_i
             f"the cluster is healthy: {saw}" if is_identified else f"{saw}, but etcd did not say which cluster it holds"
         )
         do = "to undo a mistake without an outage, use `runbook revert`, or `runbook undelete` for deleted objects"
-        return self.warns("", saw, do, {"state": "healthy" if is_identified else "unknown"})
+        return self.warns("", saw, do, ClusterState("healthy" if is_identified else "unknown").as_data())
 
 
 def find_empty_hosts(plan: Plan, findings: Sequence[Finding]) -> list[str]:
     """Return the hosts whose etcd has started again empty, by this check's findings."""
     hosts: list[str] = []
-    for finding in findings:
-        if finding.data.get("state") == identity.EMPTY and identity.setup_of(plan) is identity.BY_KUBEADM:
-            hosts += finding.data.get("hosts", ())
+    for seen in ClusterState.among(findings):
+        if seen.state == identity.EMPTY and identity.setup_of(plan) is identity.BY_KUBEADM:
+            hosts += seen.hosts_with_other_data
     return hosts
 
 

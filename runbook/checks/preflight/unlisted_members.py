@@ -42,9 +42,9 @@ from runbook.etcd_files.objects.kept import members_named_in
 from runbook.hosts.commands import is_member, read_only_script
 from runbook.model import check_ids, data_directories
 from runbook.model.check import Answers
-from runbook.model.earlier_look import NAMED_MEMBERS
 from runbook.model.finding import Finding, Rank, TriageAdvice
 from runbook.model.ignoring import ignores_any
+from runbook.model.observations import NamedMembers
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.time_limit import describe_timeout
@@ -207,7 +207,7 @@ class Peers(Surveyed, LookingCheck[Content | UnreadSnapshot | None], id=check_id
             return
         first, *others = findings or [self.ok("", "runbook found no member of this cluster outside the plan")]
         named = {search.target.name: store_members(search.known) for search, _ in searches if search.unplanned}
-        yield replace(first, data={**first.data, NAMED_MEMBERS: named}) if named else first
+        yield replace(first, data={**first.data, **NamedMembers(named).as_data()}) if named else first
         yield from others
 
     def _report_search_gaps(self, search: OutsiderSearch, data: Result) -> Iterator[Finding]:

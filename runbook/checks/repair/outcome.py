@@ -24,6 +24,7 @@ from runbook.members.remote_reader import Unreadable
 from runbook.model import check_ids, repair_order
 from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
 from runbook.model.finding import CLUSTER_DOWN, Finding, Severity
+from runbook.model.observations import Alarms
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.repairs import CORRUPT
 from runbook.model.services import API_AND_CONTROLLERS
@@ -224,7 +225,7 @@ class AlarmsBefore(Surveyed, ExaminingCheck[Sequence[str]], id=check_ids.ALARMS_
         """Record the alarms in the journal."""
         kinds = sorted(_alarm_kinds(_current_statuses(answers)) | set(self.examine_result(answers)))
         saw = f"etcd already has the alarm {listed(kinds)}" if kinds else "runbook saw no etcd alarm before the run"
-        yield self.ok("", saw, {"alarms": kinds})
+        yield self.ok("", saw, Alarms(frozenset(kinds)).as_data())
 
 
 class NoNewAlarm(Surveyed, id="NoNewAlarm"):

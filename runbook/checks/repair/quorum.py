@@ -18,6 +18,7 @@ from runbook.hosts.commands import is_member, read_only_script
 from runbook.model import check_ids, repair_order
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Rank, TriageAdvice
+from runbook.model.observations import Voters
 from runbook.model.plan import Plan
 from runbook.model.repairs import CORRUPT
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -152,7 +153,7 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
         """Note which members serve, for the report and for a repair that halts. The first view that knows counts."""
         witness_view = next((view for view in views if view.serves and view.members), None)
         if not (witness_view and witness_view.status):
-            return self.ok("", "before the repair, no etcd member was seen to serve", {"serving": [], "down": []})
+            return self.ok("", "before the repair, no etcd member was seen to serve", Voters().as_data())
         serving_ids = membership.serving_with(witness_view.status, (witness_view.status, *witness_view.all_statuses))
         voters = [member for member in witness_view.members if not member.is_learner]
         serving = [membership.name_or_id(member) for member in voters if member.id in serving_ids]
@@ -162,7 +163,7 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
             saw += f", but not on {listed(down)}"
         if alarms := sorted({alarm for _, alarm in witness_view.status.alarms}):
             saw += f", with the alarm {listed(alarms)}"
-        return self.ok("", saw, {"serving": serving, "down": down})
+        return self.ok("", saw, Voters(tuple(serving), tuple(down)).as_data())
 
     def _warn_of_interruptions(self, plan: Plan, views: dict[str, _MemberView]) -> Iterator[Finding]:
         serving = {

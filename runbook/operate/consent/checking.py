@@ -12,7 +12,6 @@ from dataclasses import replace
 from runbook.base.clock import Clock
 from runbook.base.errors import Halted
 from runbook.checks.preflight.connectivity import SILENT_CAUSES
-from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.earlier_restores import SNAPSHOT_REVISION
 from runbook.checks.runner import inspect
 from runbook.engine.run_handle import RunHandle
@@ -24,9 +23,10 @@ from runbook.guidance.findings import (
     format_refusal,
 )
 from runbook.model.check import CheckList, CheckStep
-from runbook.model.earlier_look import HAD_QUORUM, NAMED_MEMBERS, EarlierLook
+from runbook.model.earlier_look import HAD_QUORUM, EarlierLook
 from runbook.model.events import Event
 from runbook.model.finding import Finding, Rank, Severity, reference_of_check
+from runbook.model.observations import LossFigures, NamedMembers
 from runbook.model.plan import Plan
 from runbook.model.reason import CHECK_FAILED, NO_ANSWER, Reason
 from runbook.model.states import YES, HostAnswer, HostAnswers, ProbeVerdict
@@ -172,16 +172,16 @@ def add_journalled_inputs(inputs: RunInputs, history: RunHistory) -> RunInputs:
 def recall_earlier_look(history: RunHistory) -> EarlierLook:
     """Return what the journal has of the run's checks so far."""
     named_members: dict[str, object] = {}
-    for result in history.entries(CheckResult):
-        if isinstance(by_host := result.data.get(NAMED_MEMBERS), dict):
-            named_members |= by_host
+    findings = [result.finding for result in history.entries(CheckResult)]
+    for named in NamedMembers.among(findings):
+        named_members |= named.by_host
     revisions = journalled_numbers(history, SNAPSHOT_REVISION)
     voters = before_the_run.voters_before_repair(history)
     return EarlierLook(
         snapshot_revision=revisions[-1] if revisions else None,
         named_members=named_members,
         did_etcd_serve=bool(voters and voters.serving),
-        had_quorum=any(result.finding.has_mark(HAD_QUORUM) for result in history.entries(CheckResult)),
+        had_quorum=any(finding.has_mark(HAD_QUORUM) for finding in findings),
         has_own_files=has_own_files(history),
     )
 
@@ -209,7 +209,7 @@ def _select_notable(findings: Sequence[Finding]) -> list[Finding]:
     return [
         finding
         for finding in findings
-        if finding.severity is not Severity.OK or finding.check in always_recorded or NAMED_MEMBERS in finding.data
+        if finding.severity is not Severity.OK or finding.check in always_recorded or NamedMembers.of(finding)
     ]
 
 
@@ -243,5 +243,4 @@ def _identify_warning(finding: Finding) -> tuple[str, ...]:
 
     The warning about lost data stays the same warning while its age and its counts grow.
     """
-    is_loss = finding.check == WhatIsLost.id() and "taken" in finding.data
-    return finding.check, finding.host, "" if is_loss else finding.saw
+    return finding.check, finding.host, "" if LossFigures.of(finding) else finding.saw

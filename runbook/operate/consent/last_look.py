@@ -27,6 +27,7 @@ from runbook.guidance import stakes
 from runbook.model import check_ids
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import SETTLED_BY_RESTORE, Finding
+from runbook.model.observations import find_loss_finding
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.stakes import Stakes
 from runbook.model.states import FINISHED
@@ -129,7 +130,7 @@ class LastLook:
         if plan.fresh_hosts:  # new machines have no data to lose
             return Assessment(stakes.latest_stakes(history), findings)
         at_stake = stakes.stakes_of_plan(plan, inputs, findings)
-        if not stakes.find_loss_finding(renewed):  # the snapshot could not be read, so the counts are old
+        if not find_loss_finding(renewed):  # the snapshot could not be read, so the counts are old
             at_stake = replace(at_stake, loss=None)
         return Assessment(at_stake, findings, partial(consent_view.render_for_resume, plan, inputs, findings))
 

@@ -18,7 +18,7 @@ from runbook.cluster.commands import path_in_run_dir
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
 from runbook.guidance import run_commands, stakes
-from runbook.model import check_ids
+from runbook.model.observations import ClusterState
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.stakes import ServiceLevel
 from runbook.model.states import FINISHED, NOT_BEGUN, ProbeVerdict, StepState
@@ -74,9 +74,7 @@ def was_accepted_as_down(history: RunHistory) -> bool:
     if history.generation.is_rollback or history.repairs or history.is_on_fresh_hosts:
         return False
     accepted = stakes.accepted_stakes(history)
-    has_other_data = any(
-        finding.check == check_ids.RESTORE_NEEDED and "hosts" in finding.data for finding in history.findings
-    )
+    has_other_data = any(seen.hosts_with_other_data for seen in ClusterState.among(history.findings))
     return accepted is not None and accepted.service is ServiceLevel.DOWN and not has_other_data
 
 

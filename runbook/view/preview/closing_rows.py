@@ -13,9 +13,9 @@ from runbook.base.text import duration, listed, plural, utc
 from runbook.comparison.amount import Counted, LossAmount, PartlyCounted, Uncounted
 from runbook.comparison.hazards import names_hazard
 from runbook.guidance.findings import problems_to_read
-from runbook.guidance.stakes import find_loss_finding
 from runbook.model import check_ids
 from runbook.model.finding import OBSTACLE, Finding
+from runbook.model.observations import find_loss_finding
 from runbook.model.stakes import Loss, RollbackProspect, ServiceLevel, Stakes
 from runbook.sources.newer_places import locate_newer_data
 from runbook.view.preview.stakes import SummaryRow, newer_data_row

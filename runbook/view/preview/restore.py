@@ -13,8 +13,9 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.comparison.amount import Counted, LossAmount, Uncounted, describe_gap, parse_amount
 from runbook.comparison.changes import VERBS
 from runbook.comparison.hazards import parse_hazards
-from runbook.guidance.stakes import find_loss_finding, stakes_of_plan
+from runbook.guidance.stakes import stakes_of_plan
 from runbook.model.finding import Finding
+from runbook.model.observations import find_loss_finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.sources.newer_places import locate_newer_data

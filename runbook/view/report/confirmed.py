@@ -15,6 +15,7 @@ from runbook.base.text import format_timestamp, listed, printable
 from runbook.comparison.amount import Counted, LossAmount, PartlyCounted
 from runbook.guidance import stakes
 from runbook.model.events import Event
+from runbook.model.observations import find_loss_finding
 from runbook.model.stakes import Stakes
 from runbook.runs import migrations
 from runbook.runs.entries import CheckResult
@@ -90,7 +91,7 @@ def _find_accepted_amount(history: RunHistory, accepted: Stakes) -> LossAmount:
     The findings may be from just after the answer to a prompt, so the accepted counts replace the counts in the
     findings.
     """
-    figures = stakes.find_loss_finding(history.findings)
+    figures = find_loss_finding(history.findings)
     amount = migrations.read_loss_amount(history.header, figures.data if figures else {})
     if accepted.loss and isinstance(amount, Counted):
         return Counted(accepted.loss)

@@ -22,6 +22,7 @@ from runbook.model import check_ids
 from runbook.model.edits import NO_EDITS
 from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD_DATA
+from runbook.model.observations import find_loss_finding
 from runbook.model.plan import NewerCopy
 from runbook.model.repair_order import nodes_discarding_writes
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
@@ -145,7 +146,7 @@ def _cluster_document(cluster: OtherCluster) -> dict[str, Any]:
 def predict_loss(findings: Sequence[Finding], at: str) -> RunLoss:
     """Return what a restore would lose, by the findings of a dry run at this time."""
     results = [finding for finding in findings if finding.check == check_ids.WHAT_IS_LOST]
-    loss_finding = stakes.find_loss_finding(results)
+    loss_finding = find_loss_finding(results)
     figures = loss_finding.data if loss_finding else {}
     count = replace(
         LossCount.from_stored(figures),

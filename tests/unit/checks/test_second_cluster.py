@@ -12,7 +12,8 @@ from runbook.checks.preflight.members import NEVER_START
 from runbook.checks.preflight.snapshot_content import Obstacle, UnreadSnapshot
 from runbook.checks.preflight.unlisted_members import KEEP_APART, MAKE_SNAPSHOT_READABLE, Peers
 from runbook.cluster import member_database, outside_members
-from runbook.model.earlier_look import NAMED_MEMBERS, EarlierLook
+from runbook.model.earlier_look import EarlierLook
+from runbook.model.observations import NamedMembers
 from runbook.model.step import Result
 from tests.support.check_facts import survey_answers
 from tests.support.healthy_cluster import (
@@ -149,7 +150,9 @@ def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() ->
 @pytest.mark.parametrize(("changes", "blocks"), [([], False), ([lists(OURS)], True), ([lists(ELSEWHERE)], False)])
 def test_a_later_look_asks_the_members_that_the_first_has_found(tmp_path, group, check, changes, blocks) -> None:
     (silent,) = findings_of_check(plan=with_members(tmp_path, OURS, OUTSIDE))
-    earlier_look = EarlierLook(named_members=json.loads(json.dumps(silent.data[NAMED_MEMBERS])), is_data_unchanged=True)
+    earlier_look = EarlierLook(
+        named_members=json.loads(json.dumps(NamedMembers.of(silent).by_host)), is_data_unchanged=True
+    )
     inputs = replace(RUN_INPUTS, earlier_look=earlier_look, without_snapshot=True)
     hosts = HealthyHosts(PLAN, changes)
     later = [finding for finding in findings(group=group, inputs=inputs, hosts=hosts) if finding.check == check]
@@ -160,7 +163,7 @@ def test_a_later_look_asks_the_members_that_the_first_has_found(tmp_path, group,
 
 def test_a_member_that_could_not_be_asked_is_no_pass(tmp_path) -> None:
     (silent,) = findings_of_check(plan=with_members(tmp_path, OURS, OUTSIDE))
-    earlier_look = EarlierLook(named_members=silent.data[NAMED_MEMBERS], is_data_unchanged=True)
+    earlier_look = EarlierLook(named_members=NamedMembers.of(silent).by_host, is_data_unchanged=True)
     inputs = replace(RUN_INPUTS, earlier_look=earlier_look, without_snapshot=True)
     reported_findings = findings(
         change_answer(outside_members.LISTS_SCRIPT, fixed_answer(code=127, err="not found"), on=""),
