@@ -28,7 +28,7 @@ from runbook.operate.planning.prepare import PreparedRun, prepare_run
 from runbook.operate.run import start_run
 from runbook.planfile import load as planfile
 from runbook.planfile.builder import naming_timeout_option
-from runbook.undelete import cluster_objects
+from runbook.procedures.registry import extension_of
 from runbook.view.preview.own_steps import format_announcement
 
 
@@ -134,7 +134,7 @@ def _build_question(plan: Plan, prepared: PreparedRun) -> Callable[[str], None]:
     can_approve = typed_command.current().takes("--approve") and not options.skip
     approve_note = "DIGEST: from the preview; runs exactly the commands that it shows" if can_approve else ""
     # Deleted objects are saved even if nobody can be asked: etcd may have dropped them by the next attempt.
-    require_terminal_now = not cluster_objects.undelete_entries(plan)
+    require_terminal_now = not extension_of(plan).reads_source_first
     ask = build_confirmer(False, approve_note, plan.name, require_terminal_now=require_terminal_now)
     return _with_preamble(format_announcement(plan, options.pause_at, options.skip, Screen.current()), ask)
 

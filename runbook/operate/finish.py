@@ -20,9 +20,9 @@ from runbook.operate.consent.prompt import name_cluster_and_run
 from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
 from runbook.operate.session import Session, open_engine
-from runbook.operate.undelete import deleted_copies
 from runbook.operate.wrap_up import discarding, replaced_run
 from runbook.operate.wrap_up.ended_elsewhere import close_if_ended_elsewhere
+from runbook.procedures.registry import extension_of
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
 from runbook.runs.journal import Journal
@@ -80,11 +80,11 @@ def finish(run: runs.Run, options: FinishOptions, confirm: Callable[[str], None]
             if options.accept:
                 _record_acceptance(journal, history)
             engine.lock.require_no_foreign_lock()  # another run may be restoring here: keep its rollback possible
-            deleted_copies.record_restored_objects(plan, inputs, history, engine.hosts)
+            extension_of(plan).prepare_finish(plan, inputs, history, engine.hosts)
             engine.operation.remove_run(accept=options.accept, discard_kept=options.discard_kept)
         history = replay(journal.lines)
 
-    for note in deleted_copies.release_copies(plan, history):
+    for note in extension_of(plan).release_copies(plan, history):
         print(note, file=sys.stderr)
     return Finished(history)
 

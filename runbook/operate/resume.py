@@ -31,8 +31,7 @@ from runbook.operate.own_steps.step_options import (
 )
 from runbook.operate.session import Session, open_engine
 from runbook.operate.snapshots.run_supply import SnapshotSupply
-from runbook.operate.undelete import deleted_objects
-from runbook.procedures.registry import procedure_of_run
+from runbook.procedures.registry import extension_of, procedure_of_run
 from runbook.procedures.replay import replay, replay_run
 from runbook.runs import directory as runs
 from runbook.runs import local_checks
@@ -77,7 +76,7 @@ def resume(run: runs.Run, options: ResumeOptions, progress: ProgressView, consen
             script_directory.warn_of_missing_scripts(plan, history)
         require_points_ahead(history, options.pause_at)
         skipped_ids = resolve_skipped_steps(plan, options.skipped_steps)
-        plan = deleted_objects.capture_for_resume(plan, history, sys.stderr)
+        plan = extension_of(plan).complete_plan_for_resume(plan, history)
 
         with SnapshotSupply(history, inputs.sha256) as supply:
             plan = supply.fetch_if_needed(plan, procedure_of_run(history.header).steps, sys.stderr)

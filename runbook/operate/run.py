@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 from runbook.base.errors import Refused
 from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
-from runbook.checks.undelete.beforehand import NOTHING_TO_UNDELETE
 from runbook.guidance import stakes
 from runbook.guidance.findings import blocking_groups
 from runbook.hosts.connecting import host_connector
@@ -27,9 +26,8 @@ from runbook.operate.planning.run_inputs import fill_in_checksums, is_sha256_def
 from runbook.operate.run_header import build_header
 from runbook.operate.session import Session, open_engine
 from runbook.operate.snapshots import point_in_time_copy, snapshot_supply
-from runbook.operate.undelete import deleted_copies
-from runbook.operate.undelete.deleted_objects import capture_deleted_objects
 from runbook.operate.wrap_up.loss_count import write_salvage_list
+from runbook.procedures.registry import extension_of
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
 from runbook.view.preview import consent as consent_view
@@ -90,20 +88,19 @@ def _start_repair(
     With ``confirm``, the checks run before the question. The checks of an undelete always run first, because its
     objects may already exist.
     """
-    plan = capture_deleted_objects(prepared.plan, sys.stderr)
+    extension = extension_of(prepared.plan)
+    plan = extension.complete_plan(prepared.plan)
     prepared = approval.require_approved_content(prepared, plan)
     previewed_digest = prepared.digest
     prepared = replace(prepared, inputs=exclude_silent_hosts(plan, prepared.inputs))
     consent = Consent(confirm)
     early_findings = None
-    if confirm or plan.deleted_objects:
+    if confirm or extension.reads_source_first:
         verdict = run_first_checks(plan, prepared.inputs, before_run=True)
         if refusal := verdict.build_refusal():
             raise refusal
-        if any(finding.has_mark(NOTHING_TO_UNDELETE) for finding in verdict.findings):
-            explanation = repair_view.describe_nothing_to_undelete(plan, verdict.findings)
-            notes = deleted_copies.release_copies_without_run(verdict.findings)
-            return NoRunNeeded("\n".join([explanation, *notes]))
+        if result := extension.end_without_run(plan, verdict.findings):
+            return NoRunNeeded(result)
         if confirm:
             question = repair_view.format_prompt(plan, prepared.inputs, prepared.procedure, verdict.findings)
             consent.put_question(question, verdict.findings)

@@ -38,10 +38,9 @@ from runbook.operate.own_steps.step_runner import report_own_step_undos
 from runbook.operate.run_header import describe_this_build
 from runbook.operate.snapshots import point_in_time_copy
 from runbook.operate.snapshots.run_supply import SnapshotSupply
-from runbook.operate.undelete import deleted_copies
 from runbook.operate.wrap_up import regrow_plan
 from runbook.planfile import load as planfile
-from runbook.procedures.registry import procedure_of_run
+from runbook.procedures.registry import extension_of, procedure_of_run
 from runbook.procedures.replay import replay
 from runbook.runs import crash_log, program_source, silent_hosts
 from runbook.runs import directory as runs
@@ -146,7 +145,7 @@ def _report_session(session: Session, procedure: Procedure, progress: ProgressVi
 
         history = replay(journal.lines)
         if session.command != "finish":
-            deleted_copies.record_run_outcome(plan, history)
+            extension_of(plan).record_outcome(plan, history)
         point_in_time_copy.release_if_unneeded(history)
         regrow_plan.write_rejoin_plan(run, history, plan)
         outdated_plans.write_updated_copies(history, plan)

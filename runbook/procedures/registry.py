@@ -1,4 +1,4 @@
-"""Find the procedure of a plan, or of a run.
+"""Find the procedure and the extension of a plan, or of a run.
 
 Only the usual restore is imported with this module: `status` and `report` need no procedure but that of their run.
 """
@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from functools import cache
+from pkgutil import resolve_name
 from typing import Any
 
 from runbook.base.errors import UsageError
@@ -19,13 +20,20 @@ from runbook.model.repair import Repair
 from runbook.model.repairs import RevertManifests, Undelete, repairs_in_header
 from runbook.procedures.etcd.procedure import FRESH_HOSTS_NAME, NEW_ADDRESSES_NAME, PROCEDURE, WITH_UNITS
 from runbook.procedures.etcd.steps.protect import with_edit_steps
+from runbook.procedures.extension import Extension, RepairExtension
 from runbook.procedures.own_steps import with_own_steps
-from runbook.runs import migrations
 lazy from runbook.procedures.etcd.fresh.procedure import ON_FRESH_HOSTS
 lazy from runbook.procedures.etcd.moving.procedure import AT_NEW_ADDRESSES
-lazy from runbook.procedures.etcd.repair import renewal, sequence, undeleting
 
 RESTORE = PROCEDURE
+_REPAIR_EXTENSION = "runbook.procedures.etcd.repair.extension:EXTENSION"
+_REVERT_EXTENSION = "runbook.operate.undelete.extension:EXTENSION"
+"""These two are loaded by name, because their packages build on the flow."""
+
+
+def extension_of(plan: Plan) -> Extension:
+    """Return what this plan's operation adds to the flow."""
+    return _extension_of_entries(plan.repair) if plan.repair else Extension()
 
 
 def procedure_for_plan(plan: Plan, absent: Collection[str] = ()) -> Procedure:
@@ -64,21 +72,17 @@ def procedure_of_run(header: Mapping[str, Any]) -> Procedure:
             meaning="another version of runbook started the run",
             next=("runbook runs",),
         )
-    if repairs and migrations.renews_before_any_restart(header):
-        return renewal.in_legacy_order(procedure)
-    if repairs and migrations.reverts_without_deleting_pods(header):
-        return undeleting.without_pod_deletion(procedure)
-    return procedure
+    return _extension_of_entries(repairs).adapt_to_run(procedure, header) if repairs else procedure
 
 
 def sample_procedures() -> tuple[Procedure, ...]:
-    """Return one procedure of each operation. That of a repair has only the steps that all repairs share."""
-    standalone_repairs = (Undelete("OBJECT", via="NODE"), RevertManifests("NODE"))
+    """Return procedures that together have all checks. That of a repair has only the steps that all repairs share."""
     return (
         RESTORE,
         _repair_procedure((), ()),
         _restore_named(FRESH_HOSTS_NAME),
-        *(_repair_procedure((repair,), ()) for repair in standalone_repairs),
+        _repair_procedure((Undelete("OBJECT", via="NODE"),), ()),
+        _repair_procedure((RevertManifests("NODE"),), ()),
     )
 
 
@@ -101,4 +105,10 @@ def _restore_named(name: object) -> Procedure:
 
 @cache
 def _repair_procedure(repairs: tuple[Repair, ...], nodes: tuple[str, ...], stacked: bool = True) -> Procedure:
-    return sequence.build_procedure(repairs, nodes, stacked=stacked)
+    return _extension_of_entries(repairs).build_procedure(repairs, nodes, stacked=stacked)
+
+
+def _extension_of_entries(entries: tuple[Repair, ...]) -> RepairExtension:
+    brings_objects_back = any(isinstance(entry, Undelete) for entry in entries)
+    extension: RepairExtension = resolve_name(_REVERT_EXTENSION if brings_objects_back else _REPAIR_EXTENSION)
+    return extension

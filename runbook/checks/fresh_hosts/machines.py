@@ -9,8 +9,7 @@ from dataclasses import dataclass
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.checks.facts.host import bundled_control_plane
-from runbook.checks.preflight import etcd_tools
-from runbook.checks.repair import newcomers
+from runbook.checks.preflight import etcd_tools, kubeadm_hosts
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, on_nodes
 from runbook.cluster import ports, tools
@@ -132,7 +131,7 @@ def _find_signs_of_use(target: Target, files: Result, pods: Result, sockets: Res
 
 
 @dataclass(frozen=True)
-class MachineAnswers(newcomers.KubeadmAnswers):
+class MachineAnswers(kubeadm_hosts.KubeadmAnswers):
     """Also the runtime's images. A run takes etcd's tools from its image."""
 
     images: Result
@@ -143,7 +142,7 @@ def _ask_new_machine(visit: Visit) -> Collecting[MachineAnswers]:
     plane = bundled_control_plane(visit.target.plan)
     resolv_conf = kubelet.resolv_conf(plane.bundle, plane.address) if plane else ""
     answers = yield {
-        **newcomers.KUBEADM_QUESTIONS,
+        **kubeadm_hosts.KUBEADM_QUESTIONS,
         "images": new_machine.images_question(),
         "missing_resolv_conf": absent_paths_question(filter(None, [resolv_conf])),
     }
@@ -180,7 +179,7 @@ class MachinePrograms(Surveyed, id="MachinePrograms"):
             yield from findings or [self.ok(host.name, "all programs are installed")]
 
     def _judge_node(self, node: Node, answers: MachineAnswers, plane: ControlPlane) -> Iterator[Finding]:
-        for saw, do in newcomers.find_new_machine_faults(node, answers, plane.api.version, plane.bundle):
+        for saw, do in kubeadm_hosts.find_new_machine_faults(node, answers, plane.api.version, plane.bundle):
             yield self.blocks(node.name, saw, do)
         has_own_flag = "--resolv-conf" in answers.kernel.out.split()
         if (resolv_conf := printable(answers.missing_resolv_conf.out)) and not has_own_flag:

@@ -9,7 +9,6 @@ from runbook.base.shell import load
 from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.facts.host import CONFIG, MACHINE
-from runbook.checks.repair.hosts import SET_THE_CLOCK
 from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import clients
 from runbook.cluster.address_edits import AddressChange
@@ -27,6 +26,7 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
 from runbook.survey.collecting import Collecting, Cost, Visit
 
+SET_THE_CLOCK = "correct the wrong clock: new certificates get their dates from the host's clock"
 NAMING_FILES_SCRIPT = load(__file__, "naming_files", "moving.NAMING_FILES")
 UNEDITED_PATHS = (
     *("/var/lib/kubelet/config.yaml", "/etc/systemd/system/kubelet.service.d", "/etc/environment", "/etc/cni/net.d"),

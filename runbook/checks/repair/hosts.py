@@ -12,6 +12,7 @@ from runbook.checks import concerns
 from runbook.checks.facts import host as host_facts
 from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG, DISKS, MACHINE
+from runbook.checks.moving.addresses import SET_THE_CLOCK
 from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, describe_force_removal, describe_last_api_server
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods import manifests
@@ -39,7 +40,6 @@ from runbook.survey.facts.machine import room_for_member
 SETTINGS_SCRIPT = Script("repair.SETTINGS", SOURCE_OF + shell("etcd_settings", ""))
 LACKS_SCRIPT = Script("repair.LACKS", SOURCE_OF + CERTIFICATES + shell("repair_lacks", ""))
 
-SET_THE_CLOCK = "correct the wrong clock: new certificates get their dates from the host's clock"
 NO_MANIFEST_EXIT_CODE = 3
 
 

@@ -11,15 +11,22 @@ from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS, member_statuses
 from runbook.checks.facts.host import CONFIG, member_configs
+from runbook.checks.preflight.kubeadm_hosts import (
+    ALLOWED_SKEW,
+    BY_HAND,
+    KUBEADM_QUESTIONS,
+    KubeadmAnswers,
+    find_host_faults,
+    find_version_faults,
+)
 from runbook.checks.static_pods import manifests
 from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster.tested_versions import parse_series
-from runbook.hosts.commands import is_member, read_only_command, read_only_script
+from runbook.hosts.commands import is_member, read_only_script
 from runbook.model import repair_order
 from runbook.model.bundle import Bundle
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
-from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Node, Plan
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -29,28 +36,6 @@ from runbook.supervisors.static_pods import blank_host, pod_manifest
 from runbook.survey.collecting import Collecting, Cost, Visit
 
 BLANK = "the host has none of kubeadm's files"
-BY_HAND = "remove the member if etcd still lists it, and use `kubeadm join --control-plane`"
-ALLOWED_SKEW = {"kubeadm": range(2), "kubelet": range(-3, 1)}
-"""By how many minor versions each may be newer than the API server, in Kubernetes' version skew policy."""
-KUBEADM_QUESTIONS = {
-    "kubeadm_version": read_only_command("kubeadm", "version", "-o", "short"),
-    "kubelet_unit": read_only_command("systemctl", "show", "kubelet", "-p", "LoadState"),
-    "addresses": read_only_command("ip", "-o", "addr"),
-    "kubelet_version": read_only_command("kubelet", "--version"),
-    "kernel": read_only_script(kernel.READ_SCRIPT),
-}
-"""The questions to a host that kubeadm is to set up."""
-
-
-@dataclass(frozen=True)
-class KubeadmAnswers:
-    """The answers to :data:`KUBEADM_QUESTIONS`."""
-
-    kubeadm_version: Result
-    kubelet_unit: Result
-    addresses: Result
-    kubelet_version: Result
-    kernel: Result
 
 
 class NewcomerFits(Surveyed, id="NewcomerFits"):
@@ -163,12 +148,12 @@ class BlankHosts(Surveyed, id="BlankHosts"):
             )
             return
         newcomer = donation.make_newcomer(plan, index, donor, donated)
-        faults = [*_find_host_faults(newcomer.node, host_answers)] or [
+        faults = [*find_host_faults(newcomer.node, host_answers)] or [
             *_find_donor_faults(plan, newcomer, donated.causes)
         ]
         if not faults:
             version = needs.parse_pods(newcomer.bundle)[API_SERVER].version
-            faults = [*_find_version_faults(version, ALLOWED_SKEW, host_answers)]
+            faults = [*find_version_faults(version, ALLOWED_SKEW, host_answers)]
             faults += kernel.find_refusals(host_answers.kernel.out, host_answers.kubelet_version.out, newcomer.bundle)
         if faults:
             yield from (self.blocks(name, f"{BLANK}, and {saw}", do) for saw, do in faults)
@@ -221,44 +206,6 @@ def _list_withheld(newcomer: Newcomer, donor: Node, hosts: Mapping[str, Bundle])
         lacking += [f"the kubelet's --{name}" for name in kubelet.added_flags(other) if name not in flags]
         if lacking:
             yield f"{listed(lacking)}, which {other.host} has and {donor.name} lacks"
-
-
-def find_new_machine_faults(node: Node, answers: KubeadmAnswers, version: str, bundle: Bundle) -> list[tuple[str, str]]:
-    """Judge a host for a new cluster of this version. A newer kubeadm may need other roles."""
-    return [
-        *_find_host_faults(node, answers),
-        *_find_version_faults(version, ALLOWED_SKEW | {"kubeadm": range(1)}, answers),
-        *kernel.find_refusals(answers.kernel.out, answers.kubelet_version.out, bundle),
-    ]
-
-
-def _find_host_faults(node: Node, answers: KubeadmAnswers) -> Iterator[tuple[str, str]]:
-    if not answers.kubeadm_version.ok:
-        saw = f"kubeadm does not run there: {answers.kubeadm_version.tail(1)}"
-        yield saw, "install kubeadm and the kubelet in the cluster's version"
-    if "not-found" in answers.kubelet_unit.out:
-        yield "it has no kubelet", "install the kubelet in the cluster's version"
-    if blank_host.script_directories(node)[-1] != blank_host.KUBEADM_DIRECTORY:
-        yield f"the cluster's certificates are not below {blank_host.KUBEADM_DIRECTORY}", BY_HAND
-    planned_address = parse_ip_address(node.address)
-    host_addresses = (parse_ip_address(word.partition("/")[0]) for word in answers.addresses.out.split())
-    if planned_address is None:
-        yield "kubeadm needs an IP address", "write the host's address into peerURLs"
-    elif answers.addresses.ok and planned_address not in host_addresses:
-        yield f"it does not have the address {planned_address}", "correct peerURLs, or the host's network"
-
-
-def _find_version_faults(version: str, skew: Mapping[str, range], answers: KubeadmAnswers) -> Iterator[tuple[str, str]]:
-    """Yield the programs whose versions do not fit the cluster's.
-
-    A version that is unknown is not judged, because an image may have only a digest.
-    """
-    cluster_major, cluster_minor = parse_series(version) or (0, 0)
-    for program, result in (("kubeadm", answers.kubeadm_version), ("kubelet", answers.kubelet_version)):
-        major, minor = parse_series(result.out) or (0, 0)
-        if cluster_major == major == 1 and minor - cluster_minor not in skew[program]:
-            saw = f"its {program} is 1.{minor}, but the cluster has Kubernetes 1.{cluster_minor}"
-            yield saw, f"install {program} 1.{cluster_minor}"
 
 
 def _find_donor_faults(plan: Plan, newcomer: Newcomer, causes: Sequence[str]) -> Iterator[tuple[str, str]]:

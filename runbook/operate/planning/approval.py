@@ -7,8 +7,6 @@ That digest also records if no cluster served, or no host had data. There are fe
 
 from __future__ import annotations
 
-import hashlib
-import json
 import sys
 from dataclasses import replace
 from datetime import UTC, datetime
@@ -27,7 +25,7 @@ from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.operate.planning.preflight import require_login_files
 from runbook.operate.planning.prepare import PreparedRun
 from runbook.operate.planning.run_inputs import fill_in_checksums, stored_file_sha256
-from runbook.undelete import cluster_objects, parcel
+from runbook.procedures.registry import extension_of
 from runbook.view.preview.collect import adds_content, extend_digest
 from runbook.view.progress import waiting
 
@@ -44,7 +42,7 @@ POSSIBLE_RECORDS: tuple[tuple[str, ...], ...] = (
 def needs_connection(plan: Plan, inputs: RunInputs) -> bool:
     """Return True if the offline digest does not cover the content of the plan's source."""
     if not isinstance(plan, RestorePlan):
-        return bool(cluster_objects.undelete_entries(plan))
+        return extension_of(plan).reads_source_first
     source = plan.snapshot
     if source.recovery:
         return True
@@ -58,10 +56,8 @@ def with_content_digest(prepared: PreparedRun, fetched_plan: Plan, snapshot_sha2
     """
     if not needs_connection(prepared.plan, prepared.inputs):
         return prepared
-    content_sha256 = snapshot_sha256
-    if fetched_plan.deleted_objects:
-        content_sha256 = _hash_deleted_objects(fetched_plan.deleted_objects)
-    elif isinstance(fetched_plan, RestorePlan) and fetched_plan.snapshot.recovery_report:
+    content_sha256 = extension_of(fetched_plan).hash_content(fetched_plan) or snapshot_sha256
+    if isinstance(fetched_plan, RestorePlan) and fetched_plan.snapshot.recovery_report:
         content_sha256 = fetched_plan.snapshot.recovery_report.objects_sha256 or snapshot_sha256
     return replace(prepared, inputs=replace(prepared.inputs, content_sha256=content_sha256))
 
@@ -99,17 +95,6 @@ def _find_record(approved_digest: str, offline_digest: str, content_sha256: str)
         if extend_digest(offline_digest, content_sha256, record) == approved_digest:
             return record
     return None
-
-
-def _hash_deleted_objects(packed: bytes) -> str:
-    """Return a SHA-256 of the identities and contents of the packed objects.
-
-    A hash of the file itself would not be stable, because the file's notes say when it was made.
-    """
-    objects = {item.script_name: (item.uid, item.digests, item.annotations) for item in parcel.read_items(packed)}
-    for item in parcel.read_changed_items(packed):
-        objects[item.script_name] = (item.uid, {item.change: item.content}, item.replaced_content)
-    return hashlib.sha256(json.dumps(objects, sort_keys=True).encode()).hexdigest()
 
 
 def require_approved_steps(prepared: PreparedRun, approved_digest: str) -> PreparedRun:

@@ -44,10 +44,9 @@ from runbook.operate.forks.known import with_known_forks
 from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
 from runbook.operate.planning.webhook_ports import find_unreachable_webhooks
 from runbook.operate.snapshots import snapshot_supply
-from runbook.operate.undelete.deleted_objects import capture_deleted_objects
-from runbook.procedures.registry import procedure_for_plan
+from runbook.procedures.registry import extension_of, procedure_for_plan
 from runbook.stores.copying import shared_copy
-from runbook.view.preview import estimate, repair, restore, reverted_fields
+from runbook.view.preview import estimate, repair, restore
 from runbook.view.preview.changed_objects import MAX_KINDS
 from runbook.view.preview.stakes import StakesSummary
 from runbook.view.progress import waiting
@@ -124,7 +123,7 @@ class PreflightResult:
                 self.findings, names, self.unasked_hosts, include_passed=include_passed, shown_elsewhere=shown_elsewhere
             ),
             "",
-            *(reverted_fields.format_differences(self.plan) if include_passed and self.plan.deleted_objects else ()),
+            *(extension_of(self.plan).format_changes(self.plan) if include_passed else ()),
         ]
 
     def closing_lines(self, max_kinds: int = MAX_KINDS) -> list[str]:
@@ -172,7 +171,7 @@ def _participating_targets(plan: Plan, inputs: RunInputs) -> list[Target]:
 def fetch_and_run_checks(plan: Plan, inputs: RunInputs) -> PreflightResult:
     """Run all read-only checks on all participating hosts in parallel. Download a snapshot from a store first."""
     # before connecting to the hosts: from a lab's network, no store can be reached
-    plan = capture_deleted_objects(plan, sys.stderr, save_copies=False)
+    plan = extension_of(plan).complete_plan(plan, is_dry_run=True)
     with snapshot_supply.local_snapshot_for_checks(with_known_forks(plan, inputs.absent), sys.stderr) as fetched_plan:
         verdict = run_first_checks(fetched_plan, exclude_silent_hosts(plan, inputs))
     if verdict.error:

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 
 from runbook.base.layout import Screen
 from runbook.base.text import listed, printable, visible
-from runbook.checks.undelete.beforehand import Undeletable
 from runbook.comparison.count import CountedObjects
 from runbook.guidance import findings as finding_text
 from runbook.guidance.before_the_run import warns_of_other_data
@@ -16,8 +15,9 @@ from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.repairs import Revert
 from runbook.model.step import Phase, RunInputs
+from runbook.procedures.registry import extension_of
 from runbook.undelete import note_ids
-from runbook.view.preview import addresses, reverted_fields
+from runbook.view.preview import addresses
 from runbook.view.preview.changed_objects import format_counts, list_hazard_rows
 from runbook.view.preview.stakes import StakesSummary, SummaryRow, cluster_row, format_rows, newer_data_row
 
@@ -77,7 +77,7 @@ def _describe_objects(findings: Sequence[Finding]) -> list[str]:
     return [
         finding.saw
         for finding in findings
-        if finding.severity is Severity.OK and finding.check in (Undeletable.id(), check_ids.REVERTIBLE)
+        if finding.severity is Severity.OK and finding.check in (check_ids.UNDELETABLE, check_ids.REVERTIBLE)
     ]
 
 
@@ -100,7 +100,9 @@ def summarize_stakes(
     newer = [finding for finding in warnings if warns_of_other_data(finding) and finding.host in dropped]
     rest = [finding for finding in warnings if finding not in newer]
     sources = [
-        finding for finding in findings if finding.check == Undeletable.id() and finding.data.get("about") == "source"
+        finding
+        for finding in findings
+        if finding.check == check_ids.UNDELETABLE and finding.data.get("about") == "source"
     ]
     seen = finding_text.passed_finding_texts(finding for finding in findings if finding not in sources)
     facts = [
@@ -138,7 +140,7 @@ def summarize_stakes(
     hazards = {hazard: CountedObjects.from_stored(named) for hazard, named in changes["named"].items()}
     # Another team's change at the time of the mistake is selected too, and its namespace has the smallest count.
     counts = format_counts(screen, changes, max_namespaces=len(changes["namespaces"]))
-    first = reverted_fields.format_first_differences(plan, screen)
+    first = extension_of(plan).format_first_changes(plan, screen)
     return StakesSummary(rest, summary, [*objects, *counts, *first], list_hazard_rows(hazards, is_counted=True))
 
 

@@ -15,7 +15,8 @@ from runbook.model.check import CheckList
 from runbook.model.finding import Severity
 from runbook.model.step import Result, RunInputs, Target
 from runbook.model.timeouts import with_longer_timeout
-from runbook.procedures.etcd.repair.sequence import STANDALONE_CHECK_STEPS, CheckRepair, VerifyRepair
+from runbook.procedures.etcd.repair.sequence import CheckRepair, CheckRevert, VerifyRepair
+from runbook.procedures.etcd.repair.undelete_procedure import CheckUndelete, VerifyUndelete
 from tests.support.acting import run
 from tests.support.fake import sessions
 from tests.support.repair_plans import plan
@@ -68,7 +69,7 @@ def test_the_alarm_of_a_stopped_member_is_read_from_its_database(tmp_path):
 
 
 def test_every_repair_checks_for_alarms_before_and_after():
-    for first, last in ((CheckRepair, VerifyRepair), *STANDALONE_CHECK_STEPS.values()):
+    for first, last in ((CheckRepair, VerifyRepair), (CheckRevert, VerifyRepair), (CheckUndelete, VerifyUndelete)):
         assert AlarmsBefore in map(type, first().checks)
         assert NoNewAlarm in map(type, last().checks)
 

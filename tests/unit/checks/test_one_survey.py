@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.repair.hosts import SET_THE_CLOCK
+from runbook.checks.moving.addresses import SET_THE_CLOCK
 from runbook.checks.runner import _Pass, inspect
 from runbook.checks.surveyed import Surveyed
 from runbook.model.check import CheckStep, plan_hosts

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from runbook.checks.repair.units import RepairUnit
 from runbook.checks.runner import inspect
-from runbook.checks.systemd.units import RepairUnit
 from runbook.model.check import CheckList
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.systemd import scripts

@@ -31,12 +31,9 @@ from runbook.checks.repair.outcome import AlarmsBefore, NoNewAlarm, Repaired
 from runbook.checks.repair.own_data import OwnData, WholeLog
 from runbook.checks.repair.quorum import Quorum, SameData
 from runbook.checks.repair.quota_room import QuotaRoom
+from runbook.checks.repair.units import RepairUnit
 from runbook.checks.static_pods.listeners import Listeners
 from runbook.checks.static_pods.manifests import OtherManifests, PodNames
-from runbook.checks.systemd.units import RepairUnit
-from runbook.checks.undelete.afterwards import Undeleted, UndeletedWork
-from runbook.checks.undelete.beforehand import Undeletable
-from runbook.checks.undelete.reverts import Reverted, Revertible
 from runbook.checks.verify.workloads import HeldBack, OwnChecks, Rbac, Secrets
 from runbook.model.check import CheckList
 
@@ -134,33 +131,3 @@ REVERT = CheckList(
     ),
 )
 """Before manifests are reverted. The other checks of a repair would judge the faulty manifests that it replaces."""
-
-UNDELETE = CheckList(
-    "undelete",
-    (
-        Reachable(),
-        Locks(),
-        Undeletable(),
-        Revertible(),
-        AlarmsBefore(),
-        WorkspaceOwner(),
-        Webhooks(),
-        LocalScripts(),
-        SudoRecords(),
-    ),
-)
-UNDELETED = CheckList(
-    "undeleted",
-    (
-        StillReachable(),
-        Undeleted(),
-        Reverted(),
-        UndeletedWork(),
-        NoNewAlarm(),
-        Secrets(),
-        Rbac(),
-        OwnChecks(),
-        HeldBack(),
-    ),
-)
-"""The same two for a repair that changes no host."""

@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import replace
 from itertools import groupby
 
-from runbook.cluster.commands import path_in_run_dir
-from runbook.cluster.repair_files import HISTORY_FILE
-from runbook.hosts.commands import is_node
 from runbook.model import repair_order
 from runbook.model.check import CheckList
 from runbook.model.procedure import Procedure
@@ -24,16 +20,11 @@ from runbook.model.repairs import (
     Renew,
     Replace,
     Restart,
-    Revert,
     RevertManifests,
-    Undelete,
 )
-from runbook.model.step import EMPTY_PROBE, Action, Command, Effect, Phase, Probe, Step, Target, Upload
-from runbook.procedures.etcd import data, host, serving
-from runbook.procedures.etcd.outage_questions import OUTAGE_QUESTIONS
+from runbook.model.step import Step, Target
 from runbook.procedures.etcd.repair import (
     alarms,
-    etcd,
     fencing,
     member_order,
     members,
@@ -42,19 +33,15 @@ from runbook.procedures.etcd.repair import (
     reissuing,
     renewal,
     reverting,
-    same_cluster,
     services,
-    undeleting,
 )
 from runbook.procedures.etcd.repair.base import RepairGroup
+from runbook.procedures.etcd.repair.frame import assemble_procedure, is_member_after_repair
 from runbook.procedures.etcd.repair.history import KeepHistory
-from runbook.procedures.etcd.steps.prepare import CheckEverything, LockHosts
+from runbook.procedures.etcd.steps.prepare import CheckEverything
 from runbook.procedures.etcd.steps.verify import VerifyCluster
-from runbook.supervisors.registry import editor
-lazy from runbook.procedures.etcd.repair.check_lists import REPAIR, REPAIRED, REVERT, UNDELETE, UNDELETED
+lazy from runbook.procedures.etcd.repair.check_lists import REPAIR, REPAIRED, REVERT
 
-PROCEDURE_NAME = "kubeadm-repair"
-"""The name in the journal. A release without repairs does not know it, and so refuses to continue the run."""
 STEP_BUILDERS: Mapping[type[Repair], Callable[[RepairGroup], Iterator[Step]]] = {
     Restart: services.build_restart_steps,
     Renew: renewal.build_steps,
@@ -66,8 +53,6 @@ STEP_BUILDERS: Mapping[type[Repair], Callable[[RepairGroup], Iterator[Step]]] = 
     Add: member_order.build_add_steps,
     PrepareRestore: services.build_prepare_restore_steps,
     Fence: fencing.build_steps,
-    Undelete: undeleting.build_steps,
-    Revert: undeleting.build_steps,
     RevertManifests: reverting.build_steps,
 }
 _STACKED_ONLY_STEPS = (node_files.IssueFiles, members.StopClients, members.StartClients)
@@ -79,35 +64,6 @@ class CheckRepair(CheckEverything, id="CheckRepair"):
     @property
     def checks(self) -> CheckList:
         return REPAIR
-
-
-class StagePlan(Step, id="StagePlan"):
-    """Copy the plan to every host, with the tools in `tools.upload`. Another machine needs it to take the run over."""
-
-    short_title = "Copy the plan to the hosts"
-    changes_short = "files in run's directory"
-    phase = Phase.PREPARE
-    effects = (Effect.SAVES_CONFIG,)
-    state_when_done = "locked for this run; the repair has changed nothing here"
-
-    def title(self) -> str:
-        return self.short_title
-
-    def do(self, target: Target) -> Sequence[Action]:
-        records_identity = (
-            target.node.is_member
-            and repair_order.witnesses(target.plan)
-            and target.name not in _untrusted_newcomers(target)
-        )
-        record_identity = [same_cluster.record_identity(target)] if records_identity else []
-        return [
-            *host.stage_tools(target),
-            *record_identity,
-            Upload(path_in_run_dir(target, "plan.yaml"), target.plan.text_sha256, content=target.plan.text),
-        ]
-
-    def done(self, target: Target) -> Probe:
-        return host.probe_small_file(target, path_in_run_dir(target, "plan.yaml"), target.plan.text_sha256)
 
 
 class VerifyRepair(VerifyCluster, id="VerifyRepair"):
@@ -124,30 +80,10 @@ class VerifyRepair(VerifyCluster, id="VerifyRepair"):
         return tuple(
             target
             for target in nodes
-            if _is_member_after_repair(target)
+            if is_member_after_repair(target)
             or not target.node.is_member
             or target.name in repair_order.fenced_nodes(target.plan.repair)
         )
-
-
-class CheckUndelete(CheckEverything, id="CheckUndelete"):
-    """Check that the API server can take the objects, before anything is changed."""
-
-    @property
-    def checks(self) -> CheckList:
-        return UNDELETE
-
-
-class VerifyUndelete(VerifyCluster, id="VerifyUndelete"):
-    """Compare the objects with their source, wait until they work, and run the plan's own checks."""
-
-    short_title = "Verify the objects"
-    state_when_done = "the objects were verified"
-    kept_data_text = ""
-
-    @property
-    def checks(self) -> CheckList:
-        return UNDELETED
 
 
 class CheckRevert(CheckEverything, id="CheckRevert"):
@@ -156,14 +92,6 @@ class CheckRevert(CheckEverything, id="CheckRevert"):
     @property
     def checks(self) -> CheckList:
         return REVERT
-
-
-STANDALONE_CHECK_STEPS: Mapping[type[Repair], tuple[type[Step], type[Step]]] = {
-    Undelete: (CheckUndelete, VerifyUndelete),
-    Revert: (CheckUndelete, VerifyUndelete),
-    RevertManifests: (CheckRevert, VerifyRepair),
-}
-"""The first and the last step of the repairs that stand alone, and do not share the others' checks."""
 
 
 def build_procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked: bool = True) -> Procedure:
@@ -179,58 +107,10 @@ def build_procedure(repairs: Sequence[Repair], nodes: Sequence[str], *, stacked:
     for step in steps:
         if isinstance(step, fencing.Fence):  # lifted in a repair that is given up, it could start an empty cluster
             step.undoable_until = next((later.id() for later in steps if later.remains_after_rollback), "")
-    standalone_classes = (
-        STANDALONE_CHECK_STEPS[type(repair)] for repair in repairs if type(repair) in STANDALONE_CHECK_STEPS
-    )
-    check_step, verify_step = (step_class() for step_class in next(standalone_classes, (CheckRepair, VerifyRepair)))
+    reverts_manifests = any(isinstance(repair, RevertManifests) for repair in repairs)
+    check_step = CheckRevert() if reverts_manifests else CheckRepair()
     last_steps = (*renewal.build_last_steps(repairs), *readdressing.build_last_steps(repairs))
-    return Procedure(
-        name=PROCEDURE_NAME,
-        steps=(check_step, LockHosts(), StagePlan(), *steps, *last_steps, verify_step),
-        probe_may_swap_back=lambda _: EMPTY_PROBE,
-        probe_may_begin_generation=lambda _: EMPTY_PROBE,
-        sweep=_remove_run_files,
-        outage_questions=OUTAGE_QUESTIONS,
-        list_swaps=data.list_swaps,
-        probe_serving_any_data=serving.probe_serves_any_data,
-        probe_swept=data.probe_no_run_files,
-        probe_no_data_copies=data.probe_no_data_copies,
-        probe_serving=_probe_serves,
-        probe_serving_old_data=_probe_serves,
-        past_participle="repaired",
-    )
-
-
-def _remove_run_files(target: Target, names_to_remove: Sequence[str]) -> list[Command]:
-    retire = [replace(editor(target).retire(), skips_wrapper=True)] if is_node(target) else []
-    return [*retire, *data.remove_run_files(target, names_to_remove)]
-
-
-def _is_member_after_repair(target: Target) -> bool:
-    return target.host in repair_order.members_before(target.plan, len(target.plan.repair))
-
-
-def _untrusted_newcomers(target: Target) -> set[str]:
-    """Return the newcomers, whose present data says nothing of the cluster, unless the repair begins through one."""
-    first_witness = repair_order.witnesses(target.plan, target.inputs.absent)[:1]
-    return set(repair_order.newcomers(target.plan.repair)) - set(first_witness)
-
-
-def _probe_serves(target: Target) -> Probe:
-    """Return a probe that passes if the host serves the repaired cluster.
-
-    Each witness that stays a member must pass it before `finish` removes the old data and the snapshot.
-    """
-    if not _is_member_after_repair(target):
-        return EMPTY_PROBE
-    if target.name not in repair_order.witnesses(target.plan, target.inputs.absent):
-        keeps_history = any(repair.keep_history == target.name for repair in target.plan.repair)
-        return same_cluster.probe_same_cluster(target, HISTORY_FILE).within(5) if keeps_history else EMPTY_PROBE
-    return (
-        etcd.probe_has_leader(target)
-        & same_cluster.probe_same_cluster(target)
-        & same_cluster.probe_not_behind_snapshot(target)
-    ).within(5)
+    return assemble_procedure(check_step, (*steps, *last_steps), VerifyRepair())
 
 
 def _build_repair_steps(repairs: Sequence[Repair], nodes: Sequence[str]) -> Iterator[Step]:

@@ -1,0 +1,25 @@
+"""What a repair adds to the flow of a run: only its procedure."""
+
+from collections.abc import Mapping, Sequence
+from typing import Any, override
+
+from runbook.model.procedure import Procedure
+from runbook.model.repair import Repair
+from runbook.procedures.etcd.repair import renewal, sequence
+from runbook.procedures.extension import RepairExtension
+from runbook.runs import migrations
+
+
+class Repairs(RepairExtension):
+    """Fixes a member, a certificate, an address or a manifest."""
+
+    @override
+    def build_procedure(self, entries: Sequence[Repair], nodes: Sequence[str], *, stacked: bool) -> Procedure:
+        return sequence.build_procedure(entries, nodes, stacked=stacked)
+
+    @override
+    def adapt_to_run(self, procedure: Procedure, header: Mapping[str, Any]) -> Procedure:
+        return renewal.in_legacy_order(procedure) if migrations.renews_before_any_restart(header) else procedure
+
+
+EXTENSION = Repairs()
