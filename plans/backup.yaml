@@ -14,7 +14,7 @@ metadata:
   ticket: ""                    # free text
 spec:
   store:
-    # Credentials never come from a plan. docs/reference/stores.md says where runbook looks for them.
+    # Credentials never come from a plan. docs/reference/stores-and-ssh.md says where runbook looks for them.
     url: s3://example-backups/prod-eu1    # or gs://, az://, file:///DIRECTORY, host://NODE/DIRECTORY
     endpoint: ""                # https://HOST:PORT if you do not use the cloud provider's own server
     region: eu-central-1

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../schemas/fleet.schema.json
-# The clusters for `runbook fleet`; see docs/reference/drills.md. Only clusters and evidence.url are required.
+# The clusters for `runbook fleet`; see docs/drills.md. Only clusters and evidence.url are required.
 apiVersion: runbook/v1
 kind: Fleet
 metadata:

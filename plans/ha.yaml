@@ -24,7 +24,7 @@ spec:
     #   from: "s3://example-backups/prod-eu1?latest=verified"              only the newest snapshot, maybe hours older
     #   from: "s3://example-backups/prod-eu1?at=2026-04-09T14:00:00Z"      the newest snapshot at that time
     #   from: s3://example-backups/prod-eu1/prod-eu1-20260409t140000z-3f2a.db.zst.age                      one named snapshot
-    #   from: member://freshest                                            a member's own data; see docs/reference/sources.md
+    #   from: member://freshest                                            a member's own data; see docs/restore.md
     #   from: "etcd.db?until=before-delete:namespace/payments"             a point in time
     from: file:///srv/backups/etcd-20260409-140000.db
     # The file's checksum, which is verified on each machine that reads it. Default: computed when it is first read.

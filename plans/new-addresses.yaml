@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../schemas/plan.schema.json
 #
 # Moves a cluster whose control planes all have new addresses. etcd cannot change its member list without a quorum, so
-# this plan restores the members' own data. `runbook triage` writes such a plan; see docs/repairs.md.
+# this plan restores the members' own data. `runbook triage` writes such a plan; see docs/repair.md.
 apiVersion: runbook/v1
 kind: EtcdRestore
 metadata:

@@ -5,7 +5,7 @@ kind: EtcdRepair
 metadata:
   name: prod-eu1
 spec:
-  repair:  # the repairs run in this order; docs/repairs.md describes the other kinds
+  repair:  # the repairs run in this order; docs/repair.md describes the other kinds
     - replace: m2
   nodes:  # list every member, because the replaced member must know them all
     - {name: m1, host: cp1.internal, peerURLs: ["https://10.0.1.10:2380"]}

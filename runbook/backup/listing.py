@@ -172,7 +172,7 @@ def _build_table(
         if not store_argument.store.machine:
             notes.append(
                 "A bucket with versions or Object Lock may still contain deleted snapshots: see "
-                "docs/reference/stores.md."
+                "docs/reference/stores-and-ssh.md."
             )
         return [], notes
     rows = [("", "AGE", "REVISION", "STORED", "NAME"), *(_format_row(item, given_up, now) for item in contents.items)]

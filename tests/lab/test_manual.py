@@ -13,30 +13,38 @@ from tests.integration.tutorial import scenes
 from tests.integration.tutorial.reader import OUTDATED, Reader
 from tests.integration.tutorial.shell import COLUMNS, LINES
 from tests.support import webhook_server
-from tests.support.manual_labs import LABS
+from tests.support.manual_labs import LABS, TEAM
 from tests.support.stand_in_systemd import put_stand_ins
 from tools.docs import FOLDER
 
 pytestmark = pytest.mark.lab
-TEAM = FOLDER.parent / "plans/team"
+EXAMPLES = FOLDER.parent / "plans/team"
+
+
+def follow(reader: Reader, name: str) -> list[str]:
+    """Type every part of a lab's story, and return the phrases that the program no longer prints."""
+    outdated = []
+    for part in name.split("+"):
+        page, _, story = part.partition(":")
+        outdated += reader.follow(FOLDER / f"{page}.md", story)
+    return outdated
 
 
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("name", [name for name in LABS if name != "team"])
+@pytest.mark.parametrize("name", [name for name in LABS if name != TEAM])
 @pytest.mark.gate("labs", most=1)
 def test_a_page_works_as_printed(name):
-    page, _, story = name.partition(":")
     with closing(Reader("/home/oncall")) as reader:
         reader.log_in_beside_a_cluster(**LABS[name])
-        assert not reader.follow(FOLDER / f"{page}.md", story), OUTDATED
+        assert not follow(reader, name), OUTDATED
 
 
 def type_the_recipe(reader: Reader) -> None:
-    """Type the commands of the team's page in a clone."""
+    """Type the commands of the team's setup in a clone."""
     put_stand_ins(reader.home / "machine")
     reader.type("git init -q --bare origin && git clone -q origin ops && cd ops")
     reader.type("git config user.name oncall && git config user.email oncall@example.com")
-    section = (FOLDER / "team.md").read_text().partition("\n## Set up\n")[2].partition("\n## ")[0]
+    section = (FOLDER / "backups.md").read_text().partition("\n## Set up\n")[2].partition("\n## ")[0]
     recipe = "".join(re.findall(r"```sh\n(.*?)```", section, re.DOTALL)).splitlines()
     for command in recipe:
         typed = command.replace("s3://", "~/")
@@ -54,27 +62,27 @@ def start_service(reader: Reader, name: str, *more: str) -> None:
 
 def add_the_examples_steps(plan: Path) -> None:
     document = yaml.safe_load(plan.read_text())
-    example = yaml.safe_load((TEAM / "prod/restore.yaml").read_text())["spec"]
+    example = yaml.safe_load((EXAMPLES / "prod/restore.yaml").read_text())["spec"]
     document["spec"] |= {"steps": example["steps"], "notify": example["notify"]}
     plan.write_text(yaml.safe_dump(document).replace("true: any", "on: any"))
 
 
 def read_steps(workflow: str) -> list[dict]:
-    return yaml.safe_load((TEAM / f".github/workflows/{workflow}.yml").read_text())["jobs"][workflow]["steps"]
+    return yaml.safe_load((EXAMPLES / f".github/workflows/{workflow}.yml").read_text())["jobs"][workflow]["steps"]
 
 
 @pytest.mark.timeout(1800)
 @pytest.mark.gate("labs")
 def test_the_teams_recipe_works_as_printed():
     with closing(Reader("/home/oncall")) as reader, ExitStack() as servers:
-        reader.log_in_beside_a_cluster(**LABS["team"])
+        reader.log_in_beside_a_cluster(**LABS[TEAM])
         type_the_recipe(reader)
         clone = reader.home / "ops"
         _, daily = read_steps("backups")
         (reader.home / "daily.sh").write_text(daily["run"])
         daily_job = f"MAX_AGE={daily['env']['MAX_AGE']} bash -e ~/daily.sh"
         _, dry_run, upload = read_steps("dry-run")
-        shutil.copy(TEAM / "dry-run.sh", clone)
+        shutil.copy(EXAMPLES / "dry-run.sh", clone)
         result = clone / upload["with"]["path"]
 
         reader.type(daily_job, exit=3)  # no service has run yet
@@ -95,7 +103,7 @@ def test_the_teams_recipe_works_as_printed():
         reader.type(f"export SLACK_WEBHOOK='{slack.url}' RUNBOOK_AGE_IDENTITY=~/backup.key")
         reader.type(dry_run["run"])
         assert json.loads(result.read_text())["exit_code"] == 0
-        assert not reader.follow(FOLDER / "team.md"), OUTDATED
+        assert not follow(reader, TEAM), OUTDATED
 
         assert reader.type("kubectl -n shop get configmaps -o name") == ["configmap/prices"]
         assert [list(post) for post in slack.posts] == [["text"]] * 3  # the outage, the pause, the end

@@ -31,20 +31,17 @@ ENDS = {"|", "&&", ">", ";"}
 """Words that end a command line of ours."""
 MANUAL = (
     "on-call",
-    "terms",
     "install",
     "tutorial",
-    "how-it-works",
-    "incident",
+    "backups",
+    "repair",
+    "undo",
     "restore",
     "resume",
-    "revert",
-    "repairs",
-    "backups",
-    "team",
     "other-clusters",
+    "drills",
+    "how-it-works",
     "security",
-    "support",
 )
 """The pages in their order."""
 WRITTEN = [name for name in NAMES if name.removeprefix("docs/") not in (*docs.PAGES, "reference/commands.md")]
@@ -157,13 +154,15 @@ def test_the_manual_names_every_command_and_troff_reads_it() -> None:
 
 
 def test_the_readme_lists_the_pages_of_the_manual() -> None:
-    assert {path.stem for path in docs.FOLDER.glob("*.md")} == set(MANUAL)
-    assert re.findall(r"^\| \[.*\]\(docs/([\w-]+)\.md\)", read("README.md"), re.MULTILINE) == list(MANUAL)
+    assert {path.stem for path in docs.FOLDER.glob("*.md")} == {*MANUAL, "README"}
+    assert re.findall(r"^\| \[.*\]\(docs/([a-z-]+)\.md\)", read("README.md"), re.MULTILINE) == list(MANUAL)
 
 
-def test_the_index_of_the_reference_lists_its_pages() -> None:
-    pages = {path.name for path in docs.FOLDER.glob("reference/*.md")} - {"README.md"}
-    assert pages <= set(LINK.findall(read("docs/reference/README.md")))
+def test_the_index_lists_every_installed_page() -> None:
+    reference = {f"reference/{path.name}" for path in docs.FOLDER.glob("reference/*.md")}
+    links = LINK.findall(read("docs/README.md"))
+    assert links[: len(MANUAL)] == [f"{name}.md" for name in MANUAL]
+    assert set(links[len(MANUAL) :]) == reference
 
 
 def test_the_readme_begins_with_commands_that_can_be_pasted() -> None:
@@ -200,9 +199,8 @@ def test_plans_and_their_parts_are_valid(name: str, tmp_path: Path) -> None:
 def test_the_output_in_the_manual_is_recorded(name: str) -> None:
     moves = page.moves(read(f"docs/{name}.md"))
     stories = {f"{name}:{move.story}".removesuffix(":") for move in moves}
-    assert stories == {story for story in ("tutorial", *LABS) if story.partition(":")[0] == name}, (
-        "tests/lab/test_manual.py must type the page"
-    )
+    typed = {part for lab in ("tutorial", *LABS) for part in lab.split("+") if part.partition(":")[0] == name}
+    assert stories == typed, "tests/lab/test_manual.py must type the page"
     assert not [move for move in moves if (move.answer or move.command.startswith("runbook run")) and not move.shown]
     assert not [move.given for move in moves if move.given and not hasattr(scenes, move.given)]
 

@@ -13,7 +13,7 @@ The fixture `laptop` is a user's machine with today's program:
 - `laptop.document(...)` does the same, and returns the parsed JSON output.
 
 `options.broken` and `shapes.broken` list the incompatible changes in the command line and in the structure of JSON
-output. docs/terms.md explains the product's words, such as journal, hold, bundle and drill.
+output. docs/how-it-works.md explains the product's words, such as journal, hold, bundle and drill.
 """
 
 import contextlib

@@ -1,5 +1,5 @@
 # A snapshot every six hours, the log in between, and a weekly drill.
-# `runbook init` writes this plan and restore.yaml for your cluster: see docs/team.md#set-up.
+# `runbook init` writes this plan and restore.yaml for your cluster: see docs/backups.md#set-up.
 apiVersion: runbook/v1
 kind: EtcdBackup
 metadata:

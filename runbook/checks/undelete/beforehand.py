@@ -62,7 +62,7 @@ ADVICE_BY_VOLUME_FATE = {
     VolumeFate.PASSED_OVER: (
         "these PersistentVolumes stay unused, because their claims were created again with other volumes",
         "both the old and the new volumes may have data, so keep both. To use an old volume, follow "
-        "docs/reference/objects.md",
+        "docs/undo.md",
     ),
 }
 NOTHING_TO_UNDELETE = {"no_work": True}
@@ -121,7 +121,7 @@ class Undeletable(
 
     rank = Rank.DATA
     needs_download = True
-    advice = "Read each warning before you answer. docs/repairs.md explains them."
+    advice = "Read each warning before you answer. docs/undo.md explains them."
     if_ignored = "the API server refuses those objects, and the run stops before all are back"
     guards = "runbook could create objects without knowing which objects with those names already exist"
     why_unchanging = "Each step of an undelete lists the objects itself, before it creates one."

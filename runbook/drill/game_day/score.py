@@ -1,4 +1,4 @@
-"""The score sheet of a game day. docs/reference/drills.md describes each field."""
+"""The score sheet of a game day. docs/drills.md describes each field."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ class FromSurvivor(RestoreRule):
     id = Cure.SURVIVOR
     title = "restore a survivor's data"
     open_if = "quorum or most members' data is lost, and a database is left, also without its log or set aside"
-    lost = "[at most the last writes](../incident.md#recover-from-lost-quorum), or those since it was set aside"
+    lost = "[at most the last writes](../repair.md#recover-from-lost-quorum), or those since it was set aside"
 
     def judge_source(self, situation: Situation) -> Way:
         cluster = situation.cluster

@@ -223,7 +223,7 @@ def test_one_of_two_concurrent_writers_of_a_name_wins_with_a_whole_file(site: Si
     store = site.open()
     assert b"".join(store.read(NAME)) in data
     assert list_names(store) == [NAME]
-    # Of two large ones that end in the same milliseconds, a bucket tells nobody: docs/reference/stores.md says so.
+    # Of two large ones that end in the same milliseconds, a bucket tells nobody: docs/dev/backups.md says so.
     assert len(told) == 1 or (size > 8 << 20 and site.kind != "file")
     assert site.left() == []
 

@@ -58,5 +58,5 @@ def test_the_documented_commands_keep_overwritten_files_in_a_bucket(aws: Site, t
     for file in history.shelf.path.iterdir():
         file.write_bytes(b"damaged")
     run(documented_commands("backups.md", "--backup-dir"))
-    run(documented_commands("reference/stores.md", "--ignore-existing"))
+    run(documented_commands("reference/stores-and-ssh.md", "--ignore-existing"))
     assert {file.name: file.read_bytes() for file in (tmp_path / "recovered").iterdir()} == originals

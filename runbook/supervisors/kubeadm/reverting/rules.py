@@ -36,7 +36,7 @@ MEANINGS = {
     ),
     ETCD_VERSION: (
         "The former version of etcd does not fit the member's data.",
-        "Leave etcd out with `components`, or downgrade the cluster first. See docs/repairs.md.",
+        "Leave etcd out with `components`, or downgrade the cluster first. See docs/repair.md.",
     ),
     NO_IMAGE: (
         "The host lacks an image of a former manifest.",
