@@ -61,8 +61,7 @@ ADVICE_BY_VOLUME_FATE = {
     ),
     VolumeFate.PASSED_OVER: (
         "these PersistentVolumes stay unused, because their claims were created again with other volumes",
-        "both the old and the new volumes may have data, so keep both. To use an old volume, follow "
-        "docs/undo.md",
+        "both the old and the new volumes may have data, so keep both. To use an old volume, follow docs/undo.md",
     ),
 }
 NOTHING_TO_UNDELETE = {"no_work": True}
