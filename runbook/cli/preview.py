@@ -16,6 +16,7 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.options import IGNORE_CHECK, OUTPUT, PLAN, SNAPSHOT, WITHOUT
 from runbook.guidance.stakes import stakes_of_plan
 from runbook.operate.planning import approval, preflight
+from runbook.operate.planning.digest import with_digest
 from runbook.operate.planning.prepare import prepare_preview
 from runbook.planfile import load as planfile
 from runbook.view.preview import checked, estimate, summary, text
@@ -92,7 +93,6 @@ def show_preview(
         click.echo(visible("\n".join(Screen.current().wrap(str(warning)))), err=True)
     prepared = prepare_preview(loaded_plan, without, check=check, ignored_checks=ignored_checks)
     inputs = replace(prepared.inputs, skipped_steps=skipped_steps)
-    procedure = prepared.procedure
     verdict = preflight.fetch_and_run_checks(loaded_plan, inputs) if check else None
     if verdict:
         checked_run = approval.with_content_digest(prepared, verdict.plan, verdict.snapshot_sha256)
@@ -100,28 +100,25 @@ def show_preview(
             stakes = stakes_of_plan(loaded_plan, inputs, verdict.findings)
             checked_run = approval.with_cluster_digest(checked_run, stakes)
         inputs = checked_run.inputs
+    previewed = with_digest(loaded_plan, inputs, prepared.procedure)
     earlier_timing = estimate.find_earlier_timings(loaded_plan)
     snapshot_bytes = estimate.snapshot_bytes(verdict.findings if verdict else ())
     if output == "json":
-        document = preview_view.document(loaded_plan, inputs, procedure) | (verdict.document() if verdict else {})
+        document = preview_view.document(previewed) | (verdict.document() if verdict else {})
         document["estimate"] = None
         if earlier_timing:
             prepare_seconds = earlier_timing.seconds_for(snapshot_bytes)
             document["estimate"] = {"prepare_seconds": prepare_seconds, "measured": asdict(earlier_timing)}
         click.echo(as_json(document, 2))
     elif commands or scripts:
-        full_text = text.render(
-            loaded_plan, inputs, procedure, note=prepared.snapshot_note, checked=verdict, appendix=scripts
-        )
+        full_text = text.render(previewed, note=prepared.snapshot_note, checked=verdict, appendix=scripts)
         _print_with_pager(full_text)
     elif verdict and not explain:
         duration_text = estimate.describe_estimate(earlier_timing, snapshot_bytes) if earlier_timing else ""
-        click.echo(colourise(checked.render(loaded_plan, inputs, procedure, verdict, duration_text), sys.stdout))
+        click.echo(colourise(checked.render(previewed, verdict, duration_text), sys.stdout))
     else:
         duration_text = estimate.describe_estimate(earlier_timing, snapshot_bytes)
-        summary_text = summary.render(
-            loaded_plan, inputs, procedure, note=prepared.snapshot_note, checked=verdict, estimate=duration_text
-        )
+        summary_text = summary.render(previewed, note=prepared.snapshot_note, checked=verdict, estimate=duration_text)
         click.echo(colourise(summary_text, sys.stdout))
     if verdict and verdict.error:
         verdict.error.is_reported = output == "json"

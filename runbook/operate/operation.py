@@ -32,6 +32,7 @@ from runbook.operate.forks.recording import ForkRecorder
 from runbook.operate.late_rollback.rollback_data import RollbackData
 from runbook.operate.nodes import changed_manifests, workers
 from runbook.operate.own_steps.step_runner import OwnStepRunner
+from runbook.operate.planning.digest import digest_of
 from runbook.operate.snapshots import approved_data, last_copy
 from runbook.operate.snapshots.relay import relay_uploads
 from runbook.operate.snapshots.run_supply import SnapshotSupply
@@ -39,7 +40,6 @@ from runbook.operate.wrap_up import removal
 from runbook.operate.wrap_up.loss_count import LossCounter
 from runbook.procedures.own_steps import PlanStep
 from runbook.runs.grown_bump import with_grown_bump
-from runbook.view.preview.document import digest
 
 
 @dataclass(frozen=True)
@@ -135,7 +135,7 @@ class EtcdOperation(Operation):
         """
         run = self.active_run
         inputs = replace(run.inputs, sha256=snapshot_sha256_from(self.checks.findings))
-        return {"snapshot_sha256": inputs.sha256, "preview_digest": digest(run.plan, inputs, run.procedure)}
+        return {"snapshot_sha256": inputs.sha256, "preview_digest": digest_of(run.plan, inputs, run.procedure)}
 
     def runner_for(self, step: Step) -> StepRunner:
         if isinstance(step, PlanStep):

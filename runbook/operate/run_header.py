@@ -14,6 +14,7 @@ from runbook.model.procedure import IDLE_STEPS, Procedure
 from runbook.model.repairs import repairs_for_journal
 from runbook.model.stakes import Stakes
 from runbook.model.step import RunInputs
+from runbook.operate.planning import digest
 from runbook.operate.planning.prepare import PreparedRun
 from runbook.runs import program_source
 from runbook.runs.run_history import (
@@ -26,7 +27,6 @@ from runbook.runs.run_history import (
     SNAPSHOT_STAMP,
     STORE_SNAPSHOT_URL_FIELD,
 )
-from runbook.view.preview import collect
 
 
 def build_header(
@@ -72,7 +72,7 @@ def build_header(
 
 def describe_this_build(plan: Plan, procedure: Procedure) -> dict[str, Any]:
     """Return the fields that identify this program, and the steps that it has for the plan."""
-    steps_digest = collect.steps_digest(plan, procedure)
+    steps_digest = digest.steps_digest(plan, procedure)
     return {"version": __version__, "installed": program_source.origin(), "steps_digest": steps_digest}
 
 

@@ -22,11 +22,11 @@ from runbook.model.stakes import DataState, OldData, ServiceLevel, Stakes
 from runbook.model.step import RunInputs
 from runbook.model.times import parse_time
 from runbook.model.transport import READ_ONLY_CLAIM
+from runbook.operate.planning.digest import adds_content, extend_digest
 from runbook.operate.planning.preflight import require_login_files
 from runbook.operate.planning.prepare import PreparedRun
 from runbook.operate.planning.run_inputs import fill_in_checksums, stored_file_sha256
 from runbook.procedures.registry import extension_of
-from runbook.view.preview.collect import adds_content, extend_digest
 from runbook.view.progress import waiting
 
 NO_DATA = "no-data"

@@ -15,6 +15,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.step import RunInputs
 from runbook.operate.forks.known import with_known_forks
 from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
+from runbook.operate.planning.digest import digest_of
 from runbook.operate.planning.run_inputs import (
     exclude_nodes,
     hash_inputs_in_background,
@@ -23,7 +24,6 @@ from runbook.operate.planning.run_inputs import (
 )
 from runbook.operate.snapshots import store_selection
 from runbook.procedures.registry import procedure_for_plan
-from runbook.view.preview import document as preview
 from runbook.view.progress import waiting
 
 HASHING_MESSAGE = "verifying the snapshot"
@@ -53,7 +53,7 @@ class PreparedRun:
     @property
     def digest(self) -> str:
         """The digest of everything that the restore would do, as `preview` prints it."""
-        return preview.digest(self.plan, self.inputs, self.procedure)
+        return digest_of(self.plan, self.inputs, self.procedure)
 
 
 def prepare_run(

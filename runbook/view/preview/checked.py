@@ -9,11 +9,9 @@ from collections.abc import Iterator
 
 from runbook.base.layout import Screen
 from runbook.base.text import visible
-from runbook.model.plan import Plan
-from runbook.model.procedure import Procedure
-from runbook.model.step import RunInputs
-from runbook.view.preview import circumstances, collect
-from runbook.view.preview.collect import RunOutline
+from runbook.procedures.outline import RunOutline, outline_run
+from runbook.view.preview import circumstances
+from runbook.view.preview.previewed_run import PreviewedRun
 from runbook.view.preview.stakes import SummaryRow, format_rows
 from runbook.view.preview.summary import describe_hosts
 from runbook.view.preview.text import PreviewChecks, describe_checksum, format_title
@@ -22,11 +20,12 @@ PAGE_ROWS = 46
 """Rows beyond which the lost objects are summed up in fewer rows. No warning gives way."""
 
 
-def render(plan: Plan, inputs: RunInputs, procedure: Procedure, checked: PreviewChecks, estimate: str = "") -> str:
+def render(run: PreviewedRun, checked: PreviewChecks, estimate: str = "") -> str:
     """Return the preview; its last line is ``digest: <64 hex>``. ``estimate``: how long the run takes, if known."""
-    outline = collect.outline_run(plan, inputs, procedure)
+    plan = run.plan
+    outline = outline_run(plan, run.inputs, run.procedure)
     screen = Screen.current()
-    digest = f"digest: {collect.digest(outline)}"
+    digest = f"digest: {run.digest}"
     if checked.is_blocked:
         lines = [
             *checked.opening_lines(include_passed=False),

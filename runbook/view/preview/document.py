@@ -12,14 +12,14 @@ from runbook import __version__
 from runbook.model.ignoring import list_ignored_checks
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
-from runbook.model.procedure import Procedure
 from runbook.model.services import COMPONENTS, ETCD
 from runbook.model.step import Action, Command, Effect, Probe, RunInputs, Upload
+from runbook.procedures.outline import HostOutline, RunOutline, StepOutline, outline_run
 from runbook.supervisors.systemd.unit import fence_path, hold_path
-from runbook.view.preview import collect, fresh_hosts, repair
-from runbook.view.preview.collect import HostOutline, RunOutline, StepOutline
+from runbook.view.preview import fresh_hosts, repair
 from runbook.view.preview.follow_up import list_follow_up_tasks
 from runbook.view.preview.never_restored import never_restored
+from runbook.view.preview.previewed_run import PreviewedRun
 from runbook.view.preview.quoting import ScriptNames
 
 OUTAGE_EFFECTS = (
@@ -28,14 +28,6 @@ OUTAGE_EFFECTS = (
     "running containers continue, with the network that kube-proxy and the CNI have set up",
 )
 """Effects of the outage, from the first parked manifest to the last ready API server."""
-
-
-def digest(plan: Plan, inputs: RunInputs, procedure: Procedure) -> str:
-    """Return the digest: the SHA-256, in hex, of everything that this program would do for this plan.
-
-    It is the same before and during a run, because the run ID and its holder are placeholders.
-    """
-    return collect.digest(collect.outline_run(plan, inputs, procedure))
 
 
 def list_drop_ins(plan: Plan) -> list[str]:
@@ -47,9 +39,10 @@ def list_drop_ins(plan: Plan) -> list[str]:
     return drop_ins
 
 
-def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, Any]:
+def document(run: PreviewedRun) -> dict[str, Any]:
     """Return the preview for programs. Long scripts appear as ``<NAME>``, with their texts in ``scripts``."""
-    outline = collect.outline_run(plan, inputs, procedure, with_all_workers=True)
+    plan = run.plan
+    outline = outline_run(plan, run.inputs, run.procedure, with_all_workers=True)
     scripts = ScriptNames()
     steps = [_step_document(step_outline, scripts) for step_outline in outline.steps]
     unlock = {host: _actions_document(actions, scripts) for host, actions in outline.unlock.items()}
@@ -65,7 +58,7 @@ def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, A
         "program": f"runbook {__version__}",
         "plan": _plan_document(outline),
         "absent": list(outline.inputs.absent),
-        "ignored_checks": [asdict(entry) for entry in list_ignored_checks(plan, inputs)],
+        "ignored_checks": [asdict(entry) for entry in list_ignored_checks(plan, run.inputs)],
         "steps": steps,
         "outage": {
             "from": outline.effects.get(Effect.BEGINS_OUTAGE, ""),
@@ -78,7 +71,7 @@ def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, A
         "follow_up": list_follow_up_tasks(plan, outline.inputs),
         "scripts": scripts.used,
         "never_restored": [] if plan.repair else list(never_restored(fresh=bool(plan.fresh_hosts))),
-        "digest": digest(plan, inputs, procedure),
+        "digest": run.digest,
     }
 
 

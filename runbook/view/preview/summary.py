@@ -12,13 +12,13 @@ from runbook.base.text import columns, listed, plural, printable, visible
 from runbook.model import data_directories
 from runbook.model.login_options import effective_login
 from runbook.model.plan import Plan
-from runbook.model.procedure import Procedure
-from runbook.model.step import Phase, RunInputs, Scope, Target
-from runbook.view.preview import collect, fresh_hosts, own_steps, repair
-from runbook.view.preview.collect import RunOutline, StepOutline
+from runbook.model.step import Phase, Scope, Target
+from runbook.procedures.outline import RunOutline, StepOutline, outline_run
+from runbook.view.preview import fresh_hosts, own_steps, repair
 from runbook.view.preview.document import OUTAGE_EFFECTS, list_drop_ins
 from runbook.view.preview.estimate import UNKNOWN
 from runbook.view.preview.never_restored import never_restored
+from runbook.view.preview.previewed_run import PreviewedRun
 from runbook.view.preview.text import PreviewChecks, format_head, phase_headings
 
 PHASES = {
@@ -33,16 +33,15 @@ MAX_NAMED_WORKERS = 3
 
 
 def render(
-    plan: Plan,
-    inputs: RunInputs,
-    procedure: Procedure,
+    run: PreviewedRun,
     *,
     note: str = "",
     checked: PreviewChecks | None = None,
     estimate: str = UNKNOWN,
 ) -> str:
     """Return the short preview; its last line is ``digest: <64 hex>``. Parameters as for the whole preview."""
-    outline = collect.outline_run(plan, inputs, procedure)
+    plan = run.plan
+    outline = outline_run(plan, run.inputs, run.procedure)
     verdict = checked.opening_lines() if checked else []
     screen = Screen.current()
     notes = [
@@ -57,12 +56,12 @@ def render(
         *format_head(outline, note, checked),
         "",
         *(row for line in _format_hosts(outline) for row in screen.wrap(line)),
-        *_format_steps(outline, screen, procedure.list_idle_steps(checked.plan if checked else plan)),
+        *_format_steps(outline, screen, run.procedure.list_idle_steps(checked.plan if checked else plan)),
         *_format_own_steps(plan, screen),
         "",
         *(row for line in notes for row in screen.wrap(line)),
         *(checked.closing_lines() if checked else []),
-        f"digest: {collect.digest(outline)}",
+        f"digest: {run.digest}",
     ]
     if len(lines) > PAGE_ROWS and not screen.columns:  # findings are never left out; wrapped text needs its paragraphs
         lines = [line for line in lines if line]

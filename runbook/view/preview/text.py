@@ -14,15 +14,15 @@ from runbook.base.text import columns, duration, plural, printable, visible
 from runbook.model.finding import Finding
 from runbook.model.ignoring import list_ignored_checks
 from runbook.model.plan import Plan, RestorePlan
-from runbook.model.procedure import Procedure
 from runbook.model.repairs import Revert
 from runbook.model.services import API_SERVER
-from runbook.model.step import Action, Command, Effect, Phase, Probe, RunInputs, Scope
+from runbook.model.step import Action, Command, Effect, Phase, Probe, Scope
 from runbook.model.webhook import EVENTS, Webhook
-from runbook.view.preview import addresses, collect, document, fresh_hosts, own_steps, repair
-from runbook.view.preview.collect import CheckOutline, RunOutline, StepOutline
+from runbook.procedures.outline import CheckOutline, RunOutline, StepOutline, list_questions, outline_run
+from runbook.view.preview import addresses, document, fresh_hosts, own_steps, repair
 from runbook.view.preview.follow_up import describe_task, list_follow_up_tasks
 from runbook.view.preview.never_restored import never_restored
+from runbook.view.preview.previewed_run import PreviewedRun
 from runbook.view.preview.quoting import ScriptNames, action_line, merge_by_position
 
 
@@ -80,9 +80,7 @@ PLACEHOLDER_LEGEND = (
 
 
 def render(
-    plan: Plan,
-    inputs: RunInputs,
-    procedure: Procedure,
+    run: PreviewedRun,
     *,
     note: str = "",
     checked: PreviewChecks | None = None,
@@ -93,7 +91,8 @@ def render(
     ``note`` is shown after the snapshot. ``checked`` is the result of the checks, if the hosts were asked. The
     ``appendix`` has all read-only commands and scripts.
     """
-    outline = collect.outline_run(plan, inputs, procedure, with_all_workers=True)
+    plan = run.plan
+    outline = outline_run(plan, run.inputs, run.procedure, with_all_workers=True)
     scripts = ScriptNames()
     lines = [
         *(checked.opening_lines() if checked else []),
@@ -111,7 +110,7 @@ def render(
     lines.append("")
     if checked:
         lines += checked.closing_lines()
-    lines.append(f"digest: {document.digest(plan, inputs, procedure)}")
+    lines.append(f"digest: {run.digest}")
     return visible("\n".join(lines))
 
 
@@ -375,7 +374,7 @@ def _format_read_only(outline: RunOutline, scripts: ScriptNames) -> list[str]:
         questions = from_plan if _is_from_plan(command, plan_scripts) else built_in
         questions.append((check_title, host, command))
     lines = ["", "READ-ONLY COMMANDS: they change nothing on the hosts"]
-    lines += _format_by_title(built_in + collect.list_questions(outline), scripts)
+    lines += _format_by_title(built_in + list_questions(outline), scripts)
     if from_plan:
         lines += [
             "",

@@ -93,7 +93,7 @@ def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
 @pytest.fixture
 def no_digests(monkeypatch: pytest.MonkeyPatch) -> None:
     """A run's digests take half of a row's time. Only `--approve` and `resume` compare them."""
-    for name in ("operate.planning.prepare.preview.digest", "view.preview.collect.steps_digest"):
+    for name in ("operate.planning.prepare.digest_of", "operate.planning.digest.steps_digest"):
         monkeypatch.setattr(f"runbook.{name}", lambda *_, **__: "0" * 64)
 
 

@@ -11,8 +11,8 @@ from runbook.checks.repair.walk import RepairSimulation
 from runbook.cluster.etcd import Member
 from runbook.model.step import Result, RunInputs, Target
 from runbook.planfile.problems import PlanErrors
+from runbook.procedures.outline import outline_run
 from runbook.procedures.registry import procedure_for_plan
-from runbook.view.preview.collect import outline_run
 from tests.support.check_facts import survey_answers
 from tests.support.healthy_cluster import (
     NODES,

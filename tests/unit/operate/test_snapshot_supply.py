@@ -25,12 +25,12 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Upload
 from runbook.operate.planning import run_inputs
+from runbook.operate.planning.digest import adds_content
 from runbook.operate.snapshots import approved_data
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import Run, all_runs
 from runbook.stores.files import LocalStore
 from runbook.stores.sidecar import SUFFIX
-from runbook.view.preview.collect import adds_content
 from tests.support.driver.base import TypedCommand
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FaultInjector, Job

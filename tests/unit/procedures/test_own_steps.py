@@ -13,6 +13,7 @@ from runbook.model.plan import RepairPlan, Timeouts
 from runbook.model.repairs import Restart
 from runbook.model.step import Phase, RunInputs, Target
 from runbook.operate.own_steps.step_options import StepOptions
+from runbook.operate.planning.digest import with_digest
 from runbook.planfile.load import load
 from runbook.procedures.etcd.fresh.procedure import ON_FRESH_HOSTS
 from runbook.procedures.etcd.moving.procedure import AT_NEW_ADDRESSES
@@ -67,4 +68,6 @@ def test_a_step_on_any_node_skips_a_node_without_an_api_server() -> None:
 
 def test_the_preview_of_the_example_is_one_page() -> None:
     plan = load(EXAMPLE)
-    assert len(summary.render(plan, RunInputs(), procedure_for_plan(plan)).splitlines()) <= summary.PAGE_ROWS
+    assert (
+        len(summary.render(with_digest(plan, RunInputs(), procedure_for_plan(plan))).splitlines()) <= summary.PAGE_ROWS
+    )

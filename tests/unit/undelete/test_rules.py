@@ -11,6 +11,7 @@ from runbook.base.errors import Refused
 from runbook.base.untrusted import ParseError
 from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Result, RunInputs
+from runbook.operate.planning.digest import with_digest
 from runbook.planfile.problems import PlanErrors
 from runbook.procedures.registry import procedure_for_plan
 from runbook.undelete import cluster_objects, parcel, scopes, undoing, volumes, work
@@ -304,8 +305,8 @@ def test_a_wrong_entry_is_refused(entries):
 
 def test_the_preview_needs_no_object():
     assert plan_digest(replace(PLAN, deleted_objects=b"a")) == plan_digest(PLAN)
-    assert document.document(PLAN, RunInputs(), procedure_for_plan(PLAN))
-    text = summary.render(PLAN, RunInputs(), procedure_for_plan(PLAN))
+    assert document.document(with_digest(PLAN, RunInputs(), procedure_for_plan(PLAN)))
+    text = summary.render(with_digest(PLAN, RunInputs(), procedure_for_plan(PLAN)))
     golden(text[text.index("  PREPARE") : text.index("digest:")])
 
 

@@ -25,6 +25,7 @@ from runbook.model.recovery_report import RecoveryReport
 from runbook.model.services import COMPONENTS
 from runbook.model.step import RunInputs
 from runbook.model.webhook import SecretFrom, Webhook
+from runbook.operate.planning.digest import with_digest
 from runbook.operate.planning.preflight import PreflightResult
 from runbook.procedures.registry import RESTORE
 from runbook.runs.entries import CheckResult
@@ -129,7 +130,7 @@ def test_a_dead_cluster_takes_thirty_lines_and_the_other_views_keep_the_rest(mon
     assert {finding.reference for finding in minor} == {"etcd-version", "bump", "webhook-url-missing"}
     assert not any(finding.saw in flatten(lines) for finding in minor)
     result = PreflightResult(plan, RUN_INPUTS, found)
-    dry_run = flatten(checked.render(plan, RUN_INPUTS, RESTORE, result).splitlines())
+    dry_run = flatten(checked.render(with_digest(plan, RUN_INPUTS, RESTORE), result).splitlines())
     log = flatten(describe_findings(found, brief=False))
     for text in (dry_run, log):
         assert all(text.index(finding.saw) < text.index(warnings["way-back"].saw) for finding in minor)

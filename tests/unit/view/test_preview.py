@@ -22,8 +22,9 @@ from runbook.model.check import CheckStep
 from runbook.model.plan import Node, OwnCheck, Paths, Plan, Tools, Verify, Worker
 from runbook.model.procedure import Procedure
 from runbook.model.step import EMPTY_PROBE, Action, Command, Phase, Probe, RunInputs, Scope, Step, Target, Upload, probe
+from runbook.operate.planning.digest import digest_of, with_digest
+from runbook.procedures import outline
 from runbook.supervisors.static_pods import scripts as pod_scripts
-from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
 from runbook.view.preview.follow_up import list_follow_up_tasks
 from runbook.view.preview.never_restored import NEVER_RESTORED
@@ -58,7 +59,7 @@ PLANS = [plan(1), plan(3), plan(5, wal=True), rich_plan()]
 
 
 def targets(plan: Plan, step: Step) -> list[Target]:
-    inputs = outlook.with_placeholders(plan, RUN_INPUTS)
+    inputs = outline.with_placeholders(plan, RUN_INPUTS)
     nodes: list[Target] = [Target(plan, inputs, node) for node in plan.nodes]
     workers = [Target(plan, inputs, w) for w in plan.workers]
     if isinstance(step, CheckStep):
@@ -77,7 +78,7 @@ def scripts_of(text: str) -> dict[str, str]:
 
 
 def test_each_script_says_what_it_does_beside_its_name_or_in_its_first_line() -> None:
-    appendix = render(PLANS[0], RUN_INPUTS, PROCEDURE).partition("\nSCRIPTS")[2]
+    appendix = render(with_digest(PLANS[0], RUN_INPUTS, PROCEDURE)).partition("\nSCRIPTS")[2]
     names = re.findall(r"\n  <([\w.-]+)>", appendix)
     explained = re.findall(r"\n  <([\w.-]+)>(?: |\n +# \w+\.sh: )(?!Defines)[A-Z].*\.\n", appendix)
     assert "SWAP" in names
@@ -119,7 +120,7 @@ def assert_shown(line: str, action: Action, named: dict[str, str]) -> None:
 
 @pytest.mark.parametrize("plan", PLANS, ids=lambda p: f"{len(p.nodes)} nodes, {len(p.workers)} workers")
 def test_every_command_of_every_step_is_shown_exactly(plan: Plan) -> None:
-    text = render(plan, RUN_INPUTS, PROCEDURE)
+    text = render(with_digest(plan, RUN_INPUTS, PROCEDURE))
     lines, named = shown(text), scripts_of(text)
     count = 0
     for number, step in enumerate(PROCEDURE.steps, start=1):
@@ -169,7 +170,7 @@ class Small(Step, id="Small"):
 
 def test_the_snapshot_of_a_small_preview() -> None:
     small = replace(PROCEDURE, steps=(Small(), Small()))
-    text = render(plan(3), RUN_INPUTS, small, note="revision 100")
+    text = render(with_digest(plan(3), RUN_INPUTS, small), note="revision 100")
     block = text[text.index(" 1. Do a small thing") : text.index(" 2. Do a small thing")]
     assert f"(sha256 {'ab' * 32}, " in block
     golden(block)
@@ -177,7 +178,7 @@ def test_the_snapshot_of_a_small_preview() -> None:
 
 
 def test_equal_commands_are_grouped_and_differing_ones_are_not() -> None:
-    text = render(plan(3), RUN_INPUTS, PROCEDURE)
+    text = render(with_digest(plan(3), RUN_INPUTS, PROCEDURE))
     block = text[text.index("\n 5. ") : text.index("\n 6. ")]
     undone = block.partition("undone by")[2]
     assert re.findall(r"      on (.*):", undone) == ["m1, m2, m3"]
@@ -188,7 +189,7 @@ def test_equal_commands_are_grouped_and_differing_ones_are_not() -> None:
 
 
 def test_the_outage_the_barriers_and_the_consent_are_marked() -> None:
-    text = render(rich_plan(), RUN_INPUTS, PROCEDURE)
+    text = render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
     titles = {step.id(): f"{number}. {step.title()}" for number, step in enumerate(PROCEDURE.steps, start=1)}
     order = [
         titles["CheckEverything"],
@@ -216,7 +217,7 @@ def test_the_outage_the_barriers_and_the_consent_are_marked() -> None:
 
 
 def test_what_is_never_restored_covered_and_left_to_people() -> None:
-    text = render(rich_plan(), RUN_INPUTS, PROCEDURE)
+    text = render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
     for told in (*NEVER_RESTORED, *preview.OUTAGE_EFFECTS):
         assert told in text
     golden(*NEVER_RESTORED)
@@ -230,7 +231,7 @@ def test_what_is_never_restored_covered_and_left_to_people() -> None:
 
 
 def test_the_plans_own_checks_are_marked_as_its_shell_text() -> None:
-    text = render(rich_plan(), RUN_INPUTS, PROCEDURE)
+    text = render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
     own = text[text.index("THE PLAN'S OWN CHECKS") : text.index("\nSCRIPTS")]
     assert "spec.verify.checks" in own
     assert "payments answers" in own
@@ -239,24 +240,27 @@ def test_the_plans_own_checks_are_marked_as_its_shell_text() -> None:
     assert plain(scripts_of(text)["PLAN-1"]) == OWN[1].run
     before = text[: text.index("THE PLAN'S OWN CHECKS")]
     assert "payments.internal" not in before
-    assert "THE PLAN'S OWN CHECKS" not in render(plan(3), RUN_INPUTS, PROCEDURE)
+    assert "THE PLAN'S OWN CHECKS" not in render(with_digest(plan(3), RUN_INPUTS, PROCEDURE))
 
 
 def test_a_snapshot_that_is_not_known_yet_is_said_to_be_so() -> None:
     on_node = replace(plan(3), snapshot=replace(plan(3).snapshot, source="host://m1/s.db", node="m1"))
-    text = render(on_node, RUN_INPUTS, PROCEDURE)
+    text = render(with_digest(on_node, RUN_INPUTS, PROCEDURE))
     golden(lines_with(text, "  sha256 ", "`cat "))
     assert "m1:/s.db → /var/lib/etcd-runbook/$RUN/snapshot.db (sha256 $SHA256" in text
     assert "`cat /s.db`" in text
-    assert "`cat " not in render(plan(3), RUN_INPUTS, PROCEDURE)
-    assert preview.document(on_node, RUN_INPUTS, PROCEDURE)["plan"]["snapshot"]["sha256"] is None
+    assert "`cat " not in render(with_digest(plan(3), RUN_INPUTS, PROCEDURE))
+    assert preview.document(with_digest(on_node, RUN_INPUTS, PROCEDURE))["plan"]["snapshot"]["sha256"] is None
 
 
 @pytest.mark.slow
 def test_two_renderings_are_the_same_in_other_processes_too() -> None:
-    here = render(rich_plan(), RUN_INPUTS, PROCEDURE)
-    assert here == render(rich_plan(), RUN_INPUTS, PROCEDURE)
-    program = "from tests.unit.view.test_preview import *\nprint(render(rich_plan(), RUN_INPUTS, PROCEDURE), end='')"
+    here = render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
+    assert here == render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
+    program = (
+        "from tests.unit.view.test_preview import *\n"
+        "print(render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE)), end='')"
+    )
     for seed in ("1", "2"):
         run = subprocess.run(
             [sys.executable, "-c", program],
@@ -274,16 +278,18 @@ def test_two_renderings_are_the_same_in_other_processes_too() -> None:
 
 def test_the_run_and_its_holder_are_placeholders_in_a_real_run_too() -> None:
     real = replace(RUN_INPUTS, run="prod-20260409t140000z-1a2b", user_at_machine="ops@laptop")
-    assert render(rich_plan(), real, PROCEDURE) == render(rich_plan(), RUN_INPUTS, PROCEDURE)
-    assert preview.document(rich_plan(), real, PROCEDURE) == preview.document(rich_plan(), RUN_INPUTS, PROCEDURE)
+    assert render(with_digest(rich_plan(), real, PROCEDURE)) == render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
+    assert preview.document(with_digest(rich_plan(), real, PROCEDURE)) == preview.document(
+        with_digest(rich_plan(), RUN_INPUTS, PROCEDURE)
+    )
 
 
 def test_the_last_line_is_the_digest_and_the_same_everywhere() -> None:
-    text = render(rich_plan(), RUN_INPUTS, PROCEDURE)
+    text = render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
     last = text.split("\n")[-1]
     assert re.fullmatch(r"digest: [0-9a-f]{64}", last)
-    assert last.endswith(preview.digest(rich_plan(), RUN_INPUTS, PROCEDURE))
-    assert last.endswith(preview.document(rich_plan(), RUN_INPUTS, PROCEDURE)["digest"])
+    assert last.endswith(digest_of(rich_plan(), RUN_INPUTS, PROCEDURE))
+    assert last.endswith(preview.document(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))["digest"])
 
 
 # The document.
@@ -295,7 +301,7 @@ def resolve(argv: Sequence[str], named: dict[str, str]) -> list[str]:
 
 @pytest.mark.parametrize("plan", PLANS, ids=lambda p: f"{len(p.nodes)} nodes, {len(p.workers)} workers")
 def test_the_json_document_has_every_command_of_every_step(plan: Plan) -> None:
-    document: dict[str, Any] = json.loads(json.dumps(preview.document(plan, RUN_INPUTS, PROCEDURE)))
+    document: dict[str, Any] = json.loads(json.dumps(preview.document(with_digest(plan, RUN_INPUTS, PROCEDURE))))
     assert {"plan", "steps", "scripts", "never_restored", "digest"} <= set(document)
     named = document["scripts"]
     assert [s["id"] for s in document["steps"]] == [s.id() for s in PROCEDURE.steps]
@@ -357,8 +363,8 @@ def odd() -> Procedure:
 
 
 def test_secrets_are_masked_and_what_cannot_be_undone_is_told() -> None:
-    text = render(plan(3), RUN_INPUTS, odd())
-    document = preview.document(plan(3), RUN_INPUTS, odd())
+    text = render(with_digest(plan(3), RUN_INPUTS, odd()))
+    document = preview.document(with_digest(plan(3), RUN_INPUTS, odd()))
     for shown_ in (text, json.dumps(document, ensure_ascii=False)):
         assert "hunter22" not in shown_
         assert "•••" in shown_
@@ -369,9 +375,9 @@ def test_secrets_are_masked_and_what_cannot_be_undone_is_told() -> None:
 
 def test_no_control_character_reaches_the_terminal() -> None:
     nasty = replace(plan(1), ticket="\x1b[2J\x07 INC\u202e")
-    text = render(nasty, RUN_INPUTS, odd(), note="\x9b31m")
+    text = render(with_digest(nasty, RUN_INPUTS, odd()), note="\x9b31m")
     assert all(c.isprintable() or c == "\n" for c in text)
-    two = render(plan(2), RUN_INPUTS, odd())
+    two = render(with_digest(plan(2), RUN_INPUTS, odd()))
     assert "\\x1b[31m" in two
     assert all(c.isprintable() or c == "\n" for c in two)
 
@@ -396,6 +402,6 @@ def test_importing_the_views_is_cheap() -> None:
 
 def test_a_node_is_described_by_its_own_paths() -> None:
     own = Node("m1", "h", ("https://h:2380",), ("https://h:2379",), paths=Paths(data_dir="/data", wal_dir="/wal"))
-    text = render(replace(plan(1), nodes=(own,)), RUN_INPUTS, PROCEDURE)
+    text = render(with_digest(replace(plan(1), nodes=(own,)), RUN_INPUTS, PROCEDURE))
     assert "root@h:22" in text
     assert "sh -c <SWAP> runbook /data /wal $RUN /var/lib/etcd-runbook/$RUN" in text

@@ -8,6 +8,7 @@ import pytest
 
 from runbook.model.check import CheckStep
 from runbook.model.plan import Worker
+from runbook.operate.planning.digest import with_digest
 from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.view.preview import summary, text
 from tests.support.fake.sessions import RUN_INPUTS, plan
@@ -17,13 +18,13 @@ from tests.support.steady import lines_with
 
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_the_summary_fits_on_a_page(nodes: int) -> None:
-    lines = summary.render(plan(nodes), RUN_INPUTS, PROCEDURE).splitlines()
+    lines = summary.render(with_digest(plan(nodes), RUN_INPUTS, PROCEDURE)).splitlines()
     assert len(lines) <= 60
     assert max(map(len, lines)) <= 120
 
 
 def test_every_step_in_order_with_its_hosts_and_undo() -> None:
-    lines = summary.render(plan(3), RUN_INPUTS, PROCEDURE).splitlines()
+    lines = summary.render(with_digest(plan(3), RUN_INPUTS, PROCEDURE)).splitlines()
     places = [next(i for i, line in enumerate(lines) if f" {step.name()} " in line) for step in PROCEDURE.steps]
     assert places == sorted(places)
     assert all(
@@ -44,23 +45,25 @@ def test_every_step_with_an_undo_has_a_summary_of_the_undo() -> None:
 def test_each_form_has_the_same_digest() -> None:
     whole = plan(3)
     forms = [
-        summary.render(whole, RUN_INPUTS, PROCEDURE),
-        text.render(whole, RUN_INPUTS, PROCEDURE, appendix=False),
-        text.render(whole, RUN_INPUTS, PROCEDURE),
+        summary.render(with_digest(whole, RUN_INPUTS, PROCEDURE)),
+        text.render(with_digest(whole, RUN_INPUTS, PROCEDURE), appendix=False),
+        text.render(with_digest(whole, RUN_INPUTS, PROCEDURE)),
     ]
     assert len({form.splitlines()[-1] for form in forms}) == 1
     assert len(forms[0]) < len(forms[1]) < len(forms[2])
 
 
 def test_workers_and_absent_nodes_are_named() -> None:
-    told = summary.render(replace(plan(3), workers=(Worker("w1"),)), replace(RUN_INPUTS, absent=("m3",)), PROCEDURE)
+    told = summary.render(
+        with_digest(replace(plan(3), workers=(Worker("w1"),)), replace(RUN_INPUTS, absent=("m3",)), PROCEDURE)
+    )
     golden(lines_with(told, "m3"))
     assert "w1" in told
     assert "all nodes" in told
 
 
 def test_every_step_says_what_it_changes() -> None:
-    told = summary.render(replace(plan(3), workers=(Worker("w1"),)), RUN_INPUTS, PROCEDURE)
+    told = summary.render(with_digest(replace(plan(3), workers=(Worker("w1"),)), RUN_INPUTS, PROCEDURE))
     assert all(
         isinstance(step, CheckStep) or (step.changes_short and step.changes_short in told) for step in PROCEDURE.steps
     )

@@ -9,7 +9,9 @@ import pytest
 from runbook.model.plan import Plan, Ssh, Worker
 from runbook.model.step import RunInputs
 from runbook.model.workers import MAX_PARALLEL_WORKERS
-from runbook.view.preview import collect, document, summary, text
+from runbook.operate.planning.digest import digest_of, with_digest
+from runbook.procedures.outline import outline_run
+from runbook.view.preview import document, summary, text
 from tests.support.fake.sessions import PROCEDURE, plan
 
 INPUTS = RunInputs(sha256="ab" * 32)
@@ -31,14 +33,14 @@ def add_workers(count: int) -> Plan:
     ],
 )
 def test_a_steps_workers_are_counted(count: int, step: str, hosts: str) -> None:
-    outline = collect.outline_run(add_workers(count), INPUTS, PROCEDURE)
+    outline = outline_run(add_workers(count), INPUTS, PROCEDURE)
     (part,) = [part for part in outline.steps if part.step.id() == step]
     assert summary.describe_hosts(outline, part) == hosts
 
 
 def test_the_short_preview_does_not_grow_with_the_workers() -> None:
-    with_ten = summary.render(add_workers(10), INPUTS, PROCEDURE)
-    with_thousand = summary.render(add_workers(1000), INPUTS, PROCEDURE)
+    with_ten = summary.render(with_digest(add_workers(10), INPUTS, PROCEDURE))
+    with_thousand = summary.render(with_digest(add_workers(1000), INPUTS, PROCEDURE))
     assert with_thousand.count("\n") == with_ten.count("\n")
     assert len(with_thousand) < 1.1 * len(with_ten)
 
@@ -46,17 +48,17 @@ def test_the_short_preview_does_not_grow_with_the_workers() -> None:
 def test_the_full_previews_have_the_commands_of_every_worker() -> None:
     many = add_workers(MANY)
     names = [worker.name for worker in many.workers]
-    steps = {step["id"]: step for step in document.document(many, INPUTS, PROCEDURE)["steps"]}
+    steps = {step["id"]: step for step in document.document(with_digest(many, INPUTS, PROCEDURE))["steps"]}
     assert list(steps["RestartWorkerKubelets"]["hosts"]) == names
-    assert f"on {', '.join(names)}:" in text.render(many, INPUTS, PROCEDURE, appendix=False)
+    assert f"on {', '.join(names)}:" in text.render(with_digest(many, INPUTS, PROCEDURE), appendix=False)
 
 
 def test_all_previews_have_the_digest_that_a_run_compares() -> None:
     many = add_workers(MANY)
-    digest = document.digest(many, INPUTS, PROCEDURE)
-    assert summary.render(many, INPUTS, PROCEDURE).endswith(digest)
-    assert text.render(many, INPUTS, PROCEDURE).endswith(digest)
-    assert document.document(many, INPUTS, PROCEDURE)["digest"] == digest
+    digest = digest_of(many, INPUTS, PROCEDURE)
+    assert summary.render(with_digest(many, INPUTS, PROCEDURE)).endswith(digest)
+    assert text.render(with_digest(many, INPUTS, PROCEDURE)).endswith(digest)
+    assert document.document(with_digest(many, INPUTS, PROCEDURE))["digest"] == digest
 
 
 @pytest.mark.parametrize(
@@ -69,4 +71,4 @@ def test_all_previews_have_the_digest_that_a_run_compares() -> None:
 def test_the_digest_covers_the_last_worker(last_worker: Worker) -> None:
     many = add_workers(MANY)
     changed = replace(many, workers=(*many.workers[:-1], last_worker))
-    assert document.digest(changed, INPUTS, PROCEDURE) != document.digest(many, INPUTS, PROCEDURE)
+    assert digest_of(changed, INPUTS, PROCEDURE) != digest_of(many, INPUTS, PROCEDURE)

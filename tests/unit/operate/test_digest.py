@@ -13,9 +13,10 @@ from runbook.model.plan import OwnCheck, Plan, Recovery, Snapshot, Ssh, Tools, V
 from runbook.model.plan_digest import plan_digest
 from runbook.model.procedure import Procedure
 from runbook.model.step import Command, RunInputs, Step, Target
+from runbook.operate.planning import digest
+from runbook.operate.planning.digest import digest_of, with_digest
 from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.etcd.steps.prepare import LockHosts
-from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
 from tests.support.fake.sessions import PROCEDURE, plan
 from tests.support.step_scripts import HOMES
@@ -92,47 +93,47 @@ def test_the_plans_digest_changes_with_each_field() -> None:
 
 
 def test_the_digest_changes_with_the_plans_digest(monkeypatch: pytest.MonkeyPatch) -> None:
-    before = preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE)
-    monkeypatch.setattr(outlook, "plan_digest", lambda _: "01" * 32)
-    assert preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE) != before
+    before = digest_of(build_full_plan(), RUN_INPUTS, PROCEDURE)
+    monkeypatch.setattr(digest, "plan_digest", lambda _: "01" * 32)
+    assert digest_of(build_full_plan(), RUN_INPUTS, PROCEDURE) != before
 
 
 def test_the_digest_does_not_change_with_layout_place_run_or_holder() -> None:
-    mine = preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE)
+    mine = digest_of(build_full_plan(), RUN_INPUTS, PROCEDURE)
     other_text = replace(build_full_plan(), text=b"# a comment\nthe plan", file=Path("/elsewhere/p.yaml"))
-    assert preview.digest(other_text, RUN_INPUTS, PROCEDURE) == mine
+    assert digest_of(other_text, RUN_INPUTS, PROCEDURE) == mine
     other_run = replace(RUN_INPUTS, run="r-1", user_at_machine="me@here")
-    assert preview.digest(build_full_plan(), other_run, PROCEDURE) == mine
+    assert digest_of(build_full_plan(), other_run, PROCEDURE) == mine
 
 
 @pytest.mark.parametrize("field", ["sha256", "etcdctl_sha256", "etcdutl_sha256"])
 def test_the_digest_changes_with_the_checksum_of_each_input(field: str) -> None:
     changed: dict[str, Any] = {field: "01" * 32}
     other = replace(RUN_INPUTS, **changed)
-    before = preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE)
-    assert preview.digest(build_full_plan(), other, PROCEDURE) != before
+    before = digest_of(build_full_plan(), RUN_INPUTS, PROCEDURE)
+    assert digest_of(build_full_plan(), other, PROCEDURE) != before
 
 
 def test_the_digest_of_a_snapshot_on_a_node_is_the_same_before_and_after_it_was_read() -> None:
     on_node = replace(plan(3), snapshot=replace(plan(3).snapshot, source="host://m1/s.db", node="m1"))
-    before = preview.digest(on_node, RunInputs(), PROCEDURE)
-    assert preview.digest(on_node, replace(RUN_INPUTS, run="r-1"), PROCEDURE) == before
+    before = digest_of(on_node, RunInputs(), PROCEDURE)
+    assert digest_of(on_node, replace(RUN_INPUTS, run="r-1"), PROCEDURE) == before
     planned = replace(on_node, snapshot=replace(on_node.snapshot, sha256="ab" * 32))
-    with_checksum = preview.digest(planned, RUN_INPUTS, PROCEDURE)
-    assert preview.digest(planned, RunInputs(), PROCEDURE) == with_checksum
+    with_checksum = digest_of(planned, RUN_INPUTS, PROCEDURE)
+    assert digest_of(planned, RunInputs(), PROCEDURE) == with_checksum
     assert with_checksum != before
 
 
-USED = sorted(preview.document(build_full_plan(), RUN_INPUTS, PROCEDURE)["scripts"])
+USED = sorted(preview.document(with_digest(build_full_plan(), RUN_INPUTS, PROCEDURE))["scripts"])
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["SWAP", "SWAP_BACK", "SWAPPED", "PARK", "SWEEP"])
 def test_the_digest_changes_with_a_script_in_any_role(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    before = preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE)
-    text = preview.document(build_full_plan(), RUN_INPUTS, PROCEDURE)["scripts"][name]
+    before = digest_of(build_full_plan(), RUN_INPUTS, PROCEDURE)
+    text = preview.document(with_digest(build_full_plan(), RUN_INPUTS, PROCEDURE))["scripts"][name]
     monkeypatch.setattr(HOMES[name], name, Script(name, f"{text}# changed\n"))
-    assert preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE) != before
+    assert digest_of(build_full_plan(), RUN_INPUTS, PROCEDURE) != before
 
 
 def test_every_constant_script_is_named_by_its_constant() -> None:
@@ -156,22 +157,22 @@ def replace_step(change: Step | None, at: int) -> Procedure:
 
 @pytest.mark.slow
 def test_the_digest_changes_with_the_procedure(monkeypatch: pytest.MonkeyPatch) -> None:
-    mine = preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE)
+    mine = digest_of(build_full_plan(), RUN_INPUTS, PROCEDURE)
     digests = {mine}
     for at in range(len(kubeadm.STEPS)):
-        digests.add(preview.digest(build_full_plan(), RUN_INPUTS, replace_step(None, at)))
+        digests.add(digest_of(build_full_plan(), RUN_INPUTS, replace_step(None, at)))
     swapped = list(kubeadm.STEPS)
     other = tuple(LockedOtherwise() if step is PROCEDURE.lock_step else step for step in kubeadm.STEPS)
     swapped[8], swapped[9] = swapped[9], swapped[8]
-    digests.add(preview.digest(build_full_plan(), RUN_INPUTS, replace(PROCEDURE, steps=tuple(swapped))))
+    digests.add(digest_of(build_full_plan(), RUN_INPUTS, replace(PROCEDURE, steps=tuple(swapped))))
     other_sweep = replace(PROCEDURE, sweep=lambda *_: [Command(("true",))])
-    digests.add(preview.digest(build_full_plan(), RUN_INPUTS, other_sweep))
-    digests.add(preview.digest(build_full_plan(), RUN_INPUTS, replace(PROCEDURE, steps=other)))
+    digests.add(digest_of(build_full_plan(), RUN_INPUTS, other_sweep))
+    digests.add(digest_of(build_full_plan(), RUN_INPUTS, replace(PROCEDURE, steps=other)))
     later = replace(PROCEDURE, probe_may_swap_back=lambda target: PROCEDURE.probe_may_swap_back(target).within(1))
-    digests.add(preview.digest(build_full_plan(), RUN_INPUTS, later))
+    digests.add(digest_of(build_full_plan(), RUN_INPUTS, later))
     assert len(digests) == len(kubeadm.STEPS) + 5
-    monkeypatch.setattr(outlook, "__version__", "99.0")
-    assert preview.digest(build_full_plan(), RUN_INPUTS, PROCEDURE) not in digests
+    monkeypatch.setattr(digest, "__version__", "99.0")
+    assert digest_of(build_full_plan(), RUN_INPUTS, PROCEDURE) not in digests
 
 
 @pytest.mark.slow
@@ -189,4 +190,4 @@ def test_the_digest_changes_with_how_a_command_is_run(change: dict[str, Any]) ->
     base = Command(("true",))
     one = replace(PROCEDURE, sweep=lambda *_: [base])
     other = replace(PROCEDURE, sweep=lambda *_: [replace(base, **change)])
-    assert preview.digest(build_full_plan(), RUN_INPUTS, one) != preview.digest(build_full_plan(), RUN_INPUTS, other)
+    assert digest_of(build_full_plan(), RUN_INPUTS, one) != digest_of(build_full_plan(), RUN_INPUTS, other)
