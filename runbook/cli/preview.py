@@ -14,7 +14,7 @@ from runbook.base.text import as_json, visible
 from runbook.cli.colour import colourise
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import IGNORE_CHECK, OUTPUT, PLAN, SNAPSHOT, WITHOUT
-from runbook.guidance.stakes import stakes_of_plan
+from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.planning import approval, preflight
 from runbook.operate.planning.digest import with_digest
 from runbook.operate.planning.prepare import prepare_preview

@@ -8,7 +8,6 @@ from typing import Any
 from runbook.base.pasting import format_command
 from runbook.cluster.kubernetes import GOES_WITH_A_NODE, format_node_deletion
 from runbook.guidance import fresh_hosts, own_steps, repairs
-from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.outage import describe_last_seen, describe_service, has_stopped
 from runbook.guidance.run_commands import awaited_hosts, catch_up_command
 from runbook.model.generation import OLD_DATA
@@ -18,6 +17,7 @@ from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
 from runbook.runs import migrations, program_source
+from runbook.runs.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.runs.run_history import RunHistory
 
 CLOSED_ELSEWHERE = (

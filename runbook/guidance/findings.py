@@ -156,7 +156,7 @@ def problems_to_read(findings: Sequence[Finding], other_findings: Sequence[Findi
 
     Left out is what the run takes care of, and what else a rollback would need if there is no data to return to.
     """
-    problems = [finding for finding in findings if finding.severity != "ok" and not finding.has_mark(NO_ACTION)]
+    problems = [finding for finding in findings if finding.needs_attention]
     if any(finding.rules_out_old_data for finding in (*findings, *other_findings)):
         return [
             finding

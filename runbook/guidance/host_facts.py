@@ -6,7 +6,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from runbook.guidance.before_the_run import had_no_data
 from runbook.guidance.repair_outcome import leaves_cluster_down
 from runbook.model import check_ids
 from runbook.model.check import CheckStep
@@ -19,6 +18,7 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, StepState, parse_journalled_answer
 from runbook.model.step import Effect, Phase, Scope
 from runbook.procedures.registry import procedure_of_run
+from runbook.runs.before_the_run import had_no_data
 from runbook.runs.entries import (
     CheckResult,
     Entry,

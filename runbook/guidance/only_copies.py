@@ -12,8 +12,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from runbook.base.pasting import format_command
 from runbook.comparison.amount import Counted, objects_found
 from runbook.comparison.count import LossCount
-from runbook.guidance import stakes
-from runbook.guidance.before_the_run import hosts_with_other_data, voters_before_repair
 from runbook.model import check_ids
 from runbook.model.generation import generation_tag
 from runbook.model.hidden_directories import HiddenDirectory, repair_tag
@@ -24,6 +22,8 @@ from runbook.model.run_status import ROLLBACK_STATUSES
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState
 from runbook.model.step import Effect
+from runbook.runs import journalled_stakes
+from runbook.runs.before_the_run import hosts_with_other_data, voters_before_repair
 from runbook.runs.run_history import RunHistory
 
 
@@ -142,7 +142,7 @@ def _judge_comparison(
     generation: RunHistory, count: LossCount, counts: Sequence[LossCount], host: str
 ) -> Evidence | KeepReason:
     """Judge a host's data by one of the generation's ``counts``, which has compared it with the data that is served."""
-    accepted = stakes.accepted_stakes(generation) or Stakes()
+    accepted = journalled_stakes.accepted_stakes(generation) or Stakes()
     if any(host in cluster.hosts for cluster in count.other_clusters):
         was_shown = accepted.uncompared is not None and host in accepted.hosts
         return Evidence.LOSS_ACCEPTED if was_shown else KeepReason.OTHER_CLUSTER
@@ -176,12 +176,12 @@ def _was_shown(generation: RunHistory, count: LossCount, accepted: Stakes) -> bo
 
 def _has_unaccepted_writes(history: RunHistory, count: LossCount, accepted: Stakes) -> bool:
     """Return True if objects were written after the last confirmation, and a wait lay between that and the outage."""
-    if stakes.was_confirmed_before_outage(history):
+    if journalled_stakes.was_confirmed_before_outage(history):
         return False
     if count.unaccepted is not None:
         return count.unaccepted.count > 0
     # The accepted revision is unknown, or that of another history.
-    return stakes.latest_stakes(history).has_writes_since(accepted)
+    return journalled_stakes.latest_stakes(history).has_writes_since(accepted)
 
 
 def _find_lost_objects(count: LossCount) -> Loss:

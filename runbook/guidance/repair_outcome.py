@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from runbook.guidance import before_the_run
 from runbook.model.finding import CLUSTER_DOWN, Finding
 from runbook.model.step import Effect
+from runbook.runs import before_the_run
 from runbook.runs.run_history import RunHistory
 
 STILL_DOWN = "the cluster is still down"

@@ -11,8 +11,7 @@ from runbook.base.text import listed
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.cluster import admission
 from runbook.cluster.admission import REENABLE_ADVICE
-from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs, stakes
-from runbook.guidance.before_the_run import had_no_data, has_no_way_back, hosts_with_damaged_data, was_salvaged
+from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
 from runbook.guidance.lost_plan import plan_arguments, quoted_plan_path
 from runbook.guidance.outage import may_have_second_cluster
 from runbook.model import check_ids
@@ -23,7 +22,8 @@ from runbook.model.reason import BUMP_TOO_SMALL, MORE_AT_STAKE, NEWER_WRITES
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.states import StepState
 from runbook.model.step import Effect
-from runbook.runs import migrations
+from runbook.runs import journalled_stakes, migrations
+from runbook.runs.before_the_run import had_no_data, has_no_way_back, hosts_with_damaged_data, was_salvaged
 from runbook.runs.local_checks import local_plan_files
 from runbook.runs.run_history import RunHistory
 
@@ -374,7 +374,7 @@ def rollback_command(history: RunHistory, run_id: str) -> NextStep:
         return NextStep(f"runbook rollback {run_id} --to-restored --discard-writes", note)
     if history.may_have_served or history.generation.is_rollback:
         note = "returns to the old data, and discards all writes since the restore"
-        if damaged := stakes.latest_stakes(history).damaged_beside_readable:
+        if damaged := journalled_stakes.latest_stakes(history).damaged_beside_readable:
             note += f"; the old data on {listed(damaged)} is damaged, so the old data of another host is used"
         return NextStep(f"runbook rollback {run_id} --discard-writes", note)
     if not history.has_effect_begun(Effect.BEGINS_OUTAGE):

@@ -169,6 +169,11 @@ class Finding:
         return self.severity is Severity.BLOCKS and bool(self.if_ignored) and not self.silent
 
     @property
+    def needs_attention(self) -> bool:
+        """True for a problem that the run does not take care of by itself."""
+        return self.severity != Severity.OK and not self.has_mark(NO_ACTION)
+
+    @property
     def rules_out_old_data(self) -> bool:
         """True if it says that no host has old data which a rollback could read."""
         return self.has_mark(NO_WAY_BACK) or self.has_mark(SALVAGED_SOURCE)

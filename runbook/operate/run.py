@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 
 from runbook.base.errors import Refused
 from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
-from runbook.guidance import stakes
 from runbook.guidance.findings import blocking_groups
 from runbook.hosts.connecting import host_connector
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.transport import READ_ONLY_CLAIM
+from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.consent.prompt import Assessment, Consent
 from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
 from runbook.operate.operation import ResponderChoices
@@ -66,13 +66,13 @@ def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> Seque
     """Run all checks, and return their findings once the responder or the approved digest has accepted them."""
     inputs = replace(prepared.inputs, skipped_steps=prepared.step_options.skip)
     verdict = run_first_checks(plan, inputs, measure_rate=bool(consent.ask), before_run=True)
-    at_stake = stakes.stakes_of_plan(plan, inputs, verdict.findings)
+    at_stake = stakes_of_plan(plan, inputs, verdict.findings)
     approval.require_nothing_appeared(prepared, at_stake)
     # A program learns of a blocking check from the run: its events, its ID and its webhooks.
     will_run_refuse = not consent.ask and blocking_groups(verdict.findings)
     if not will_run_refuse and (refusal := verdict.build_refusal()):
         raise refusal
-    summary = partial(consent_view.render, plan, inputs, verdict.findings, verdict.upload_rate)
+    summary = partial(consent_view.render, plan, inputs, verdict.findings, at_stake, verdict.upload_rate)
     if consent.ask:
         consent.request(Assessment(at_stake, verdict.findings, summary))
     else:

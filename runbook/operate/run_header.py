@@ -6,7 +6,6 @@ from typing import Any
 
 from runbook import __version__
 from runbook.base.plain_data import to_plain
-from runbook.guidance.stakes import ACCEPTED_STAKES_KEY
 from runbook.model.edits import PROTECTS
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
@@ -17,6 +16,7 @@ from runbook.model.step import RunInputs
 from runbook.operate.planning import digest
 from runbook.operate.planning.prepare import PreparedRun
 from runbook.runs import program_source
+from runbook.runs.journalled_stakes import ACCEPTED_STAKES_KEY
 from runbook.runs.run_history import (
     EXCLUDED_NODES_FIELD,
     IGNORED_CHECKS,

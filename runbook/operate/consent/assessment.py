@@ -10,7 +10,7 @@ from functools import partial
 
 from runbook.base.clock import RealClock
 from runbook.base.errors import Interrupted, TerminalClosed, UsageError, with_typed_options
-from runbook.guidance import next_steps, stakes
+from runbook.guidance import next_steps
 from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.model.plan import Plan
 from runbook.model.reason import NEWER_WRITES
@@ -22,6 +22,7 @@ from runbook.operate.consent import discarded_writes
 from runbook.operate.consent.last_look import LastLook
 from runbook.operate.consent.prompt import Assessment, Consent
 from runbook.procedures.registry import procedure_of_run
+from runbook.runs import journalled_stakes
 from runbook.runs.entries import StateChange
 from runbook.runs.run_history import RunHistory
 from runbook.view.progress import waiting
@@ -62,7 +63,7 @@ def ask_before_continuing(
         return
     if plan.repair or plan.fresh_hosts or find_missing_login_files(plan):
         return
-    consent.accepted = stakes.accepted_stakes(history)
+    consent.accepted = journalled_stakes.accepted_stakes(history)
     try:
         consent.ask_until_covered(partial(connect_and_assess, _look_after_wait, plan, inputs, history, without))
     except TerminalClosed:

@@ -15,7 +15,6 @@ from runbook.checks.preflight.connectivity import SILENT_CAUSES
 from runbook.checks.preflight.earlier_restores import SNAPSHOT_REVISION
 from runbook.checks.runner import inspect
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import before_the_run
 from runbook.guidance.findings import (
     always_recorded_check_ids,
     blocking_groups,
@@ -36,6 +35,7 @@ from runbook.model.workers import workers_beyond_limit
 from runbook.operate.consent.prompt import Consent
 from runbook.operate.nodes import workers
 from runbook.procedures.registry import procedure_of_run
+from runbook.runs import before_the_run
 from runbook.runs.entries import CheckResult
 from runbook.runs.grown_bump import journalled_numbers
 from runbook.runs.run_history import RunHistory

@@ -20,7 +20,6 @@ from runbook.comparison.count import LossCount
 from runbook.comparison.protection.remaining import REDUCED_BY_EDITS
 from runbook.comparison.stamps import Stamps
 from runbook.comparison.summary import describe_effects, first_names, summarize
-from runbook.guidance.stakes import latest_stakes
 from runbook.model.generation import OLD_DATA, Generation
 from runbook.model.plan import Plan
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
@@ -29,9 +28,10 @@ from runbook.model.transport import Hosts
 from runbook.operate.consent.prompt import Assessment, name_cluster_and_run
 from runbook.operate.late_rollback.rollback_source import read_set_aside_keys
 from runbook.procedures.kept_data import read_restored_revision
+from runbook.runs.journalled_stakes import latest_stakes
 from runbook.runs.run_history import RunHistory
 from runbook.view.preview.changed_objects import format_counts, list_hazard_rows, list_urgent_advice
-from runbook.view.preview.stakes import OBJECTS_LABEL_WIDTH, SummaryRow, format_hazards, format_rows
+from runbook.view.preview.summary_rows import OBJECTS_LABEL_WIDTH, SummaryRow, format_hazards, format_rows
 
 
 @dataclass(frozen=True)

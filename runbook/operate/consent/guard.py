@@ -10,7 +10,6 @@ from runbook.base import terminal
 from runbook.base.errors import Halted, Interrupted, TerminalClosed, UsageError
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import stakes as run_stakes
 from runbook.guidance.findings import blocking_groups
 from runbook.model.events import Event
 from runbook.model.finding import Finding
@@ -21,8 +20,10 @@ from runbook.operate.consent import newer_writes, revival
 from runbook.operate.consent.assessment import has_begun_changing, is_before_outage
 from runbook.operate.consent.checking import RunChecks, first_check_step
 from runbook.operate.consent.last_look import LastLook
+from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.consent.prompt import Assessment, Consent
 from runbook.operate.consent.rule import Action, Decision
+from runbook.runs import journalled_stakes
 from runbook.runs.entries import CheckResult
 from runbook.view.preview import consent as consent_view
 
@@ -79,8 +80,8 @@ class Guard:
             has_checks_ahead = not run.history.has_begun(first_check_step(run.history).id())
             return consent.latest if has_checks_ahead else None
         if checks.has_run_all or (checks.began_before_run and not consent.has_waited):
-            stakes = run_stakes.stakes_of_plan(run.plan, run.inputs, checks.findings)
-            question = partial(consent_view.render_for_resume, run.plan, run.inputs, checks.findings)
+            stakes = stakes_of_plan(run.plan, run.inputs, checks.findings)
+            question = partial(consent_view.render_for_resume, run.plan, run.inputs, checks.findings, stakes)
             return Assessment(stakes, checks.findings, question)
         # Before the engine has waited for them, the run's own commands may look like another job.
         if consent.latest is None or blocking_groups(consent.latest.findings):
@@ -114,19 +115,19 @@ class Guard:
 
     def _has_unaccepted_revival(self) -> bool:
         history = self._active_run.history
-        accepted = run_stakes.accepted_stakes(history) or Stakes()
-        return run_stakes.count_revivals(history) > accepted.revivals
+        accepted = journalled_stakes.accepted_stakes(history) or Stakes()
+        return journalled_stakes.count_revivals(history) > accepted.revivals
 
     def _require_consent(self, assessment: Assessment) -> Sequence[Finding]:
         run = self._active_run
         consent = self._consent
-        stakes = replace(assessment.stakes, revivals=run_stakes.count_revivals(run.history))
+        stakes = replace(assessment.stakes, revivals=journalled_stakes.count_revivals(run.history))
         assessment = self._latest = replace(assessment, stakes=stakes)
         is_consent_due = is_before_outage(run.history) or stakes.revivals or self._may_have_served
         if run.plan.repair or blocking_groups(assessment.findings) or not is_consent_due:
             return assessment.findings
         if consent.accepted is None and not self._is_unprompted_start():
-            consent.accepted = run_stakes.accepted_stakes(run.history)
+            consent.accepted = journalled_stakes.accepted_stakes(run.history)
 
         decision = consent.decide(stakes)
         if decision.action is Action.GO_ON and (consent.yes or consent.accepted is None):
@@ -173,7 +174,7 @@ class Guard:
         `run --yes` and `run --approve` accept what their own checks find, but not what a resume finds later.
         """
         history = self._active_run.history
-        if not self._checks.has_run_all or run_stakes.ACCEPTED_STAKES_KEY in history.header:
+        if not self._checks.has_run_all or journalled_stakes.ACCEPTED_STAKES_KEY in history.header:
             return False
         return all(result.epoch == self._active_run.journal.epoch for result in history.entries(CheckResult))
 
@@ -185,7 +186,7 @@ class Guard:
             **assessment.objects,
         }
         if self._consent.yes or self._consent.answer_count:
-            fields[run_stakes.CONFIRMED_KEY] = True
+            fields[journalled_stakes.CONFIRMED_KEY] = True
         if self._ready_despite_stop:
             fields["api_ready_on"] = self._ready_despite_stop
         if self._active_run.generation.is_rollback:

@@ -23,7 +23,6 @@ from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.listeners import Listeners
 from runbook.checks.surveyed import is_slow
-from runbook.guidance import stakes
 from runbook.model import check_ids
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import SETTLED_BY_RESTORE, Finding
@@ -34,8 +33,10 @@ from runbook.model.states import FINISHED
 from runbook.model.step import RunInputs
 from runbook.model.transport import Hosts
 from runbook.operate.consent import checking, discarded_writes
+from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.consent.prompt import Assessment
 from runbook.operate.snapshots import approved_data
+from runbook.runs import journalled_stakes
 from runbook.runs.run_history import RunHistory
 from runbook.view.preview import consent as consent_view
 
@@ -119,7 +120,7 @@ class LastLook:
             sha256 = approved_data.source_sha256(plan, inputs, history, self.hosts)
             source_finding = self._judge_source(plan, sha256)
             if source_finding and source_finding.is_blocking:
-                return Assessment(replace(stakes.latest_stakes(history), source=sha256), [source_finding])
+                return Assessment(replace(journalled_stakes.latest_stakes(history), source=sha256), [source_finding])
             if source_finding:
                 earlier.append(source_finding)
             if sha256 != inputs.sha256 and not (plan.snapshot.is_fetched or plan.fresh_hosts):
@@ -128,11 +129,11 @@ class LastLook:
         renewed = self._repeat(checks, readable)
         findings = self._merge(earlier, checks, renewed)
         if plan.fresh_hosts:  # new machines have no data to lose
-            return Assessment(stakes.latest_stakes(history), findings)
-        at_stake = stakes.stakes_of_plan(plan, inputs, findings)
+            return Assessment(journalled_stakes.latest_stakes(history), findings)
+        at_stake = stakes_of_plan(plan, inputs, findings)
         if not find_loss_finding(renewed):  # the snapshot could not be read, so the counts are old
             at_stake = replace(at_stake, loss=None)
-        return Assessment(at_stake, findings, partial(consent_view.render_for_resume, plan, inputs, findings))
+        return Assessment(at_stake, findings, partial(consent_view.render_for_resume, plan, inputs, findings, at_stake))
 
     def _judge_source(self, plan: RestorePlan, sha256: str) -> Finding | None:
         """Return a finding if the source has changed or is lost; otherwise None.

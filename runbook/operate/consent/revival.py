@@ -17,12 +17,13 @@ from runbook.base.text import listed
 from runbook.cluster.commands import path_in_run_dir
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import run_commands, stakes
+from runbook.guidance import run_commands
 from runbook.model.observations import ClusterState
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.stakes import ServiceLevel
 from runbook.model.states import FINISHED, NOT_BEGUN, ProbeVerdict, StepState
 from runbook.model.step import Command, Effect, Probe, Target, probe
+from runbook.runs import journalled_stakes
 from runbook.runs.entries import HostCommand, StepChange
 from runbook.runs.host_records import COMMAND_KEY, UNDO_STATES
 from runbook.runs.run_history import RunHistory
@@ -73,7 +74,7 @@ def was_accepted_as_down(history: RunHistory) -> bool:
     """
     if history.generation.is_rollback or history.repairs or history.is_on_fresh_hosts:
         return False
-    accepted = stakes.accepted_stakes(history)
+    accepted = journalled_stakes.accepted_stakes(history)
     has_other_data = any(seen.hosts_with_other_data for seen in ClusterState.among(history.findings))
     return accepted is not None and accepted.service is ServiceLevel.DOWN and not has_other_data
 

@@ -40,6 +40,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
+from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.forks.known import with_known_forks
 from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
 from runbook.operate.planning.webhook_ports import find_unreachable_webhooks
@@ -48,7 +49,7 @@ from runbook.procedures.registry import extension_of, procedure_for_plan
 from runbook.stores.copying import shared_copy
 from runbook.view.preview import estimate, repair, restore
 from runbook.view.preview.changed_objects import MAX_KINDS
-from runbook.view.preview.stakes import StakesSummary
+from runbook.view.preview.summary_rows import StakesSummary
 from runbook.view.progress import waiting
 from runbook.view.report.data_loss import predict_loss
 
@@ -144,7 +145,8 @@ class PreflightResult:
     def _summarize_stakes(self, screen: Screen, max_kinds: int) -> StakesSummary:
         if self.plan.repair:
             return repair.summarize_stakes(self.plan, self.inputs, procedure_for_plan(self.plan), self.findings, screen)
-        return restore.summarize_stakes(self.plan, self.inputs, self.findings, screen, max_kinds)
+        at_stake = stakes_of_plan(self.plan, self.inputs, self.findings)
+        return restore.summarize_stakes(self.plan, self.inputs, self.findings, at_stake, screen, max_kinds)
 
     def document(self) -> dict[str, Any]:
         """Return the result for programs."""

@@ -29,7 +29,6 @@ from runbook.comparison.summary import (
     summarize,
 )
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance.stakes import accepted_stakes
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import at_the_stop
 from runbook.members.recovery.disks import HostDisk
@@ -40,6 +39,7 @@ from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Target
 from runbook.operate.snapshots.run_snapshot import open_run_snapshot
+from runbook.runs.journalled_stakes import accepted_stakes
 from runbook.runs.run_history import RunHistory
 from runbook.stores.copying import progress
 

@@ -13,7 +13,7 @@ from runbook.comparison.hazards import HAZARDS
 from runbook.comparison.summary import NO_NAMESPACE, OTHER_NAMESPACES, without_heartbeats
 from runbook.model.kinds import inflect_kind
 from runbook.model.stakes import Loss
-from runbook.view.preview.stakes import OBJECTS_LABEL_WIDTH, SummaryRow, format_rows
+from runbook.view.preview.summary_rows import OBJECTS_LABEL_WIDTH, SummaryRow, format_rows
 
 MAX_KINDS = 3
 """Rows for each effect."""

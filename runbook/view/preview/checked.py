@@ -12,8 +12,8 @@ from runbook.base.text import visible
 from runbook.procedures.outline import RunOutline, outline_run
 from runbook.view.preview import circumstances
 from runbook.view.preview.previewed_run import PreviewedRun
-from runbook.view.preview.stakes import SummaryRow, format_rows
 from runbook.view.preview.summary import describe_hosts
+from runbook.view.preview.summary_rows import SummaryRow, format_rows
 from runbook.view.preview.text import PreviewChecks, describe_checksum, format_title
 
 PAGE_ROWS = 46

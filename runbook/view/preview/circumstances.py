@@ -10,7 +10,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.view.preview import addresses, estimate, fresh_hosts
-from runbook.view.preview.stakes import SummaryRow
+from runbook.view.preview.summary_rows import SummaryRow
 
 ROUTINE_NOTES = ("disk", "verified", "majority", "window")
 """Notes about a snapshot that was built from a log. Unless they raise a doubt, only ``--explain`` shows them."""

@@ -18,7 +18,7 @@ from runbook.model.finding import OBSTACLE, Finding
 from runbook.model.observations import find_loss_finding
 from runbook.model.stakes import Loss, RollbackProspect, ServiceLevel, Stakes
 from runbook.sources.newer_places import locate_newer_data
-from runbook.view.preview.stakes import SummaryRow, newer_data_row
+from runbook.view.preview.summary_rows import SummaryRow, newer_data_row
 
 EVERY_NEWER_CHANGE = "every change that is newer than the source"
 

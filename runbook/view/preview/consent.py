@@ -8,20 +8,26 @@ from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
+from runbook.model.stakes import Stakes
 from runbook.model.step import RunInputs
 from runbook.view.preview import circumstances, estimate, restore
-from runbook.view.preview.stakes import SummaryRow, format_rows
+from runbook.view.preview.summary_rows import SummaryRow, format_rows
 
 
 def render(
-    plan: Plan, inputs: RunInputs, findings: Sequence[Finding], rate: float | None = None, screen: Screen | None = None
+    plan: Plan,
+    inputs: RunInputs,
+    findings: Sequence[Finding],
+    at_stake: Stakes,
+    rate: float | None = None,
+    screen: Screen | None = None,
 ) -> str:
     """Return the text. ``findings`` are those of the preflight checks.
 
     ``rate``: bytes per second to the slowest node, as just measured.
     """
     screen = screen or Screen.current()
-    everything = restore.summarize_stakes(plan, inputs, findings, screen)
+    everything = restore.summarize_stakes(plan, inputs, findings, at_stake, screen)
     stakes = everything.without_minor_warnings()
     snapshot_rate = estimate.estimate_snapshot_rate(plan, findings, rate)
     counts = (f"{_count_passed_checks(findings)} passed", everything.describe_minor_warnings())
@@ -39,13 +45,13 @@ def render(
     return visible("\n".join(lines))
 
 
-def render_for_resume(plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> str:
+def render_for_resume(plan: Plan, inputs: RunInputs, findings: Sequence[Finding], at_stake: Stakes) -> str:
     """Return the text for a run that has waited before its outage.
 
     Minor warnings stand at its top: the run has locked the hosts, so no dry run could show them.
     """
     screen = Screen.current()
-    stakes = restore.summarize_stakes(plan, inputs, findings, screen)
+    stakes = restore.summarize_stakes(plan, inputs, findings, at_stake, screen)
     question = f"Go on with the restore, and stop this cluster? {stakes.reminder(screen)}"
     return visible("\n".join([*stakes.lines(screen), *screen.wrap(question)]))
 

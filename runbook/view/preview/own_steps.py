@@ -8,7 +8,7 @@ from runbook.base.layout import Screen
 from runbook.base.text import clipped, duration, printable
 from runbook.model.own_step import list_own_steps
 from runbook.model.plan import Plan
-from runbook.view.preview.stakes import SummaryRow, format_rows
+from runbook.view.preview.summary_rows import SummaryRow, format_rows
 
 BRIEF_LENGTH = 80
 """Characters of a step's text in the short preview."""

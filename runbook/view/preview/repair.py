@@ -8,7 +8,6 @@ from runbook.base.layout import Screen
 from runbook.base.text import listed, printable, visible
 from runbook.comparison.count import CountedObjects
 from runbook.guidance import findings as finding_text
-from runbook.guidance.before_the_run import warns_of_other_data
 from runbook.model import check_ids, repair_order
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
@@ -16,10 +15,11 @@ from runbook.model.procedure import Procedure
 from runbook.model.repairs import Revert
 from runbook.model.step import Phase, RunInputs
 from runbook.procedures.registry import extension_of
+from runbook.runs.before_the_run import warns_of_other_data
 from runbook.undelete import note_ids
 from runbook.view.preview import addresses
 from runbook.view.preview.changed_objects import format_counts, list_hazard_rows
-from runbook.view.preview.stakes import StakesSummary, SummaryRow, cluster_row, format_rows, newer_data_row
+from runbook.view.preview.summary_rows import StakesSummary, SummaryRow, cluster_row, format_rows, newer_data_row
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is stopped yet",

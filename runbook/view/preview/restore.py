@@ -13,21 +13,21 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.comparison.amount import Counted, LossAmount, Uncounted, describe_gap, parse_amount
 from runbook.comparison.changes import VERBS
 from runbook.comparison.hazards import parse_hazards
-from runbook.guidance.stakes import stakes_of_plan
 from runbook.model.finding import Finding
 from runbook.model.observations import find_loss_finding
 from runbook.model.plan import Plan
+from runbook.model.stakes import Stakes
 from runbook.model.step import RunInputs
 from runbook.sources.newer_places import locate_newer_data
 from runbook.view.preview.changed_objects import MAX_KINDS, format_counts, list_hazard_rows, list_urgent_advice
 from runbook.view.preview.closing_rows import find_revision, list_closing_rows, list_warnings
-from runbook.view.preview.stakes import OBJECTS_LABEL_WIDTH, StakesSummary, SummaryRow, cluster_row, format_rows
+from runbook.view.preview.summary_rows import OBJECTS_LABEL_WIDTH, StakesSummary, SummaryRow, cluster_row, format_rows
 
 OBJECTS_HEADING = "What the restore does to your objects:"
 
 
 def summarize_stakes(
-    plan: Plan, inputs: RunInputs, findings: Sequence[Finding], screen: Screen, kinds: int = MAX_KINDS
+    plan: Plan, inputs: RunInputs, findings: Sequence[Finding], at_stake: Stakes, screen: Screen, kinds: int = MAX_KINDS
 ) -> StakesSummary:
     """Sort the findings of the first checks. ``kinds``: the most rows for each effect in the table of objects."""
     loss_findings = [finding for finding in findings if finding.check == WhatIsLost.id()]
@@ -41,7 +41,6 @@ def summarize_stakes(
     hazards = parse_hazards(finding.data for finding in findings)
     objects = _format_objects(screen, plan, loss_findings, data, kinds, [*list_urgent_advice(hazards), advice])
     hazard_rows = list_hazard_rows(hazards, is_counted=isinstance(amount, Counted))
-    at_stake = stakes_of_plan(plan, inputs, findings)
     summary = [
         cluster_row(plan, inputs),
         SummaryRow("Source", plan.as_restore.snapshot.display_name),

@@ -19,8 +19,7 @@ from runbook.cluster import cluster_api, tools
 from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.comparison.amount import Counted
 from runbook.comparison.hazards import names_hazard
-from runbook.guidance import explanation, outdated_plans, own_steps, stakes
-from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
+from runbook.guidance import explanation, outdated_plans, own_steps
 from runbook.guidance.findings import ROLLBACK_CHECK_IDS
 from runbook.guidance.only_copies import listing_command
 from runbook.guidance.outage import describe_last_seen
@@ -44,6 +43,8 @@ from runbook.model.run_status import RunStatus
 from runbook.model.services import API_SERVER
 from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import known_checks
+from runbook.runs import journalled_stakes
+from runbook.runs.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.runs.directory import Run
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RunHistory
@@ -324,7 +325,7 @@ def document(history: RunHistory, plan: Plan | None) -> dict[str, Any]:
     return {
         "lost": lost.document(),
         "suggestions": [{"id": "revert-lost-work", "command": step.command, "note": step.note} for step in revert],
-        "stakes": stakes.latest_stakes(history).to_stored(),
+        "stakes": journalled_stakes.latest_stakes(history).to_stored(),
         "edits": edit_tasks.document(history) if has_restored(history) else [],
         "follow_up": list_manual_tasks(history, plan),
         "open_warnings": list_open_warnings(history),

@@ -13,15 +13,14 @@ from typing import Any
 from runbook.base.layout import Screen
 from runbook.base.text import format_timestamp, listed, printable
 from runbook.comparison.amount import Counted, LossAmount, PartlyCounted
-from runbook.guidance import stakes
 from runbook.model.events import Event
 from runbook.model.observations import find_loss_finding
 from runbook.model.stakes import Stakes
-from runbook.runs import migrations
+from runbook.runs import journalled_stakes, migrations
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
 from runbook.view.preview.closing_rows import list_closing_rows
-from runbook.view.preview.stakes import SummaryRow, format_rows
+from runbook.view.preview.summary_rows import SummaryRow, format_rows
 from runbook.view.report.data_loss import is_restore_under_way
 
 
@@ -48,7 +47,7 @@ class ConfirmedSummary:
 
 def find_confirmed_summary(history: RunHistory) -> ConfirmedSummary | None:
     """Return the summary while the restore has not served its data yet; None if the journal does not show one."""
-    accepted = stakes.accepted_stakes(history)
+    accepted = journalled_stakes.accepted_stakes(history)
     if not (accepted and is_restore_under_way(history)):
         return None
     when_confirmed = _cut_at_last_consent(history)
@@ -77,7 +76,7 @@ def _cut_at_last_consent(history: RunHistory) -> RunHistory:
         if first_results and line["seq"] > first_results[0].seq and line["event"] != Event.FINDING:
             end = number
             break
-    accepted = history.header.get(stakes.ACCEPTED_STAKES_KEY)
+    accepted = history.header.get(journalled_stakes.ACCEPTED_STAKES_KEY)
     for number, line in enumerate(history.lines):
         if line["event"] == Event.STAKES and not line.get("generation") and line.get("accepted") != accepted:
             accepted = line.get("accepted")

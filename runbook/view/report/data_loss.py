@@ -14,8 +14,6 @@ from runbook.comparison.count import CountedObjects, LossCount, OtherCluster, na
 from runbook.comparison.hazards import ACCESS_BACK, ACCESS_CHANGED, HAZARDS, JOBS_RUN_AGAIN, parse_hazards
 from runbook.comparison.protection.remaining import apply_edits
 from runbook.comparison.summary import MAX_NAMES
-from runbook.guidance import stakes
-from runbook.guidance.before_the_run import hosts_with_other_data
 from runbook.guidance.outage import may_have_second_cluster
 from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model import check_ids
@@ -29,7 +27,8 @@ from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.stakes import Stakes
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect
-from runbook.runs import migrations
+from runbook.runs import journalled_stakes, migrations
+from runbook.runs.before_the_run import hosts_with_other_data
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RECOVERED, RunHistory
 from runbook.sources import newer_copies
@@ -205,7 +204,7 @@ def find_run_loss(history: RunHistory) -> RunLoss:
         count=replace(count, amount=amount, hazards=hazards, details=tuple(dict.fromkeys((*count.details, *notes)))),
         final=final,
         estimate=has_writes and not (history.loss or history.status in ENDED_STATES),
-        accepted=stakes.accepted_stakes(history) or Stakes(),
+        accepted=journalled_stakes.accepted_stakes(history) or Stakes(),
         discarded=_count_of_rollback(history),
         taken=str(figures.get("taken", "")),
         dated=bool(figures.get("dated")),

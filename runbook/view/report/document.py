@@ -9,8 +9,7 @@ from typing import Any
 
 from runbook.base import invocation
 from runbook.base.clock import seconds_between
-from runbook.guidance import explanation, host_facts, own_steps, repairs, run_commands, stakes
-from runbook.guidance.before_the_run import had_no_data, was_salvaged
+from runbook.guidance import explanation, host_facts, own_steps, repairs, run_commands
 from runbook.guidance.host_facts import NOT_FOUND
 from runbook.guidance.outage import describe_position
 from runbook.guidance.repair_outcome import leaves_cluster_down
@@ -27,7 +26,8 @@ from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, RunInputs, Target
 from runbook.procedures.registry import procedure_of_run
-from runbook.runs import program_source
+from runbook.runs import journalled_stakes, program_source
+from runbook.runs.before_the_run import had_no_data, was_salvaged
 from runbook.runs.entries import CheckResult, EngineStart, Entry, StateChange, StepChange, entry_of
 from runbook.runs.journal import Line, head_sha256
 from runbook.runs.run_history import Outage, RunHistory
@@ -121,7 +121,7 @@ def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | Non
         "confirmed": find_confirmed_summary(history),
         "lost": find_run_loss(history),
         "lost_objects": partial(read_lost_objects, history),
-        "stakes": stakes.latest_stakes(history),
+        "stakes": journalled_stakes.latest_stakes(history),
         "failures": _list_failures(work.commands),
         "accepted_manifests": [dict(accepted) for accepted in history.manifest_changes],
         "proof": describe_member_comparison(history, plan),

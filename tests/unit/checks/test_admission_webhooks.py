@@ -14,10 +14,10 @@ from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
 from runbook.etcd_files.format.content import read
 from runbook.model.plan import FreshHosts
 from runbook.procedures.etcd.fresh.steps import REMOVE_NODES
-from runbook.view.preview import consent
 from runbook.view.progress.sentences import describe_findings
 from tests.support.admission_webhooks import FAILURE, SUSPEND, webhook
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, not_ok
+from tests.support.questions import render_question
 from tests.support.snapshot_content import plan_with_history
 
 FRESH = FreshHosts("api:6443", "api:6443", (), ("lost",))
@@ -62,7 +62,7 @@ def test_a_webhook_that_may_refuse_writes_gets_a_warning(tmp_path, objects, on_o
 def test_the_command_is_whole_in_the_question_and_without_one(tmp_path) -> None:
     found, small = warnings(tmp_path, webhook()), Screen(60, 10)
     progress = "\n".join(row for line in describe_findings(found, brief=True) for row in small.wrap(line))
-    for shown in (consent.render(PLAN, RUN_INPUTS, found, screen=small), progress):
+    for shown in (render_question(PLAN, RUN_INPUTS, found, screen=small), progress):
         command = shown.replace("\\\n", "").partition("kubectl")[2].splitlines()[0].removesuffix(";")
         assert ["kubectl", *shlex.split(command)] == shlex.split(SUSPEND)
 

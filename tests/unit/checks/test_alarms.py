@@ -10,13 +10,13 @@ import pytest
 from runbook.checks.repair.outcome import AlarmsBefore, NoNewAlarm
 from runbook.checks.runner import inspect
 from runbook.checks.verify.etcd import EtcdHealthy
-from runbook.guidance.before_the_run import noted_alarms
 from runbook.model.check import CheckList
 from runbook.model.finding import Severity
 from runbook.model.step import Result, RunInputs, Target
 from runbook.model.timeouts import with_longer_timeout
 from runbook.procedures.etcd.repair.sequence import CheckRepair, CheckRevert, VerifyRepair
 from runbook.procedures.etcd.repair.undelete_procedure import CheckUndelete, VerifyUndelete
+from runbook.runs.before_the_run import noted_alarms
 from tests.support.acting import run
 from tests.support.fake import sessions
 from tests.support.repair_plans import plan

@@ -7,8 +7,8 @@ from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
 from runbook.checks.preflight.cluster_api import ClusterApiRestore
 from runbook.checks.surveyed import SurveyAnswers
 from runbook.etcd_files.format.content import read
-from runbook.view.preview import consent
 from tests.support.healthy_cluster import RUN_INPUTS
+from tests.support.questions import render_question
 from tests.support.snapshot_content import plan_with_history
 
 PAUSE = """kubectl patch clusters.cluster.x-k8s.io/prod --namespace=eu --type=merge -p '{"spec":{"paused":true}}'"""
@@ -21,4 +21,4 @@ def test_the_snapshots_cluster_is_named_before_the_prompt(tmp_path):
     plan = plan_with_history(tmp_path, [(2, b"/registry/minions/m1", node.encode())])
     answers = SurveyAnswers({}, {CONTROL_PLANE_NODES.field: {}}, read(plan.snapshot.path))
     reported_findings = list(ClusterApiRestore().judge(plan, RUN_INPUTS, answers))
-    assert PAUSE in consent.render(plan, RUN_INPUTS, reported_findings, screen=Screen(120, 24))
+    assert PAUSE in render_question(plan, RUN_INPUTS, reported_findings, screen=Screen(120, 24))

@@ -10,8 +10,8 @@ from runbook.base.layout import Screen
 from runbook.checks.preflight.restored_controllers import RestoredControllers
 from runbook.etcd_files.format.content import read
 from runbook.etcd_files.objects.decoding import decode
-from runbook.view.preview import consent
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, not_ok
+from tests.support.questions import render_question
 from tests.support.snapshot_content import plan_with_history
 from tests.support.snapshot_file import text
 
@@ -61,7 +61,7 @@ def test_a_controller_is_known_in_both_encodings(tmp_path, workload, tool) -> No
 
 def test_the_prompt_has_the_warning(tmp_path) -> None:
     findings = warnings(tmp_path, stored(labels={PART_OF: "argocd"}))
-    assert "ops/main" in consent.render(PLAN, RUN_INPUTS, findings, screen=Screen(80, 24))
+    assert "ops/main" in render_question(PLAN, RUN_INPUTS, findings, screen=Screen(80, 24))
 
 
 def test_encrypted_workloads_cause_a_warning_that_names_no_controller(tmp_path) -> None:

@@ -23,10 +23,10 @@ from runbook.model.plan import Cluster, NewerCopy, Ssh
 from runbook.runs import directory as runs
 from runbook.runs.grown_bump import GROWN
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.view.preview import consent
 from tests.support.broken_clusters import no_etcd
 from tests.support.cluster_data import OTHER_UID, empty_cluster_keys, real_cluster_keys
 from tests.support.healthy_cluster import PLAN, RUN, RUN_INPUTS, findings, with_bump
+from tests.support.questions import render_question
 from tests.support.running_clusters import plan_restoring, serve
 
 OTHER = "other-20250101t000000z-0000"
@@ -350,7 +350,7 @@ def test_a_new_plan_clears_the_other_copies_also_if_the_members_show_a_revision(
 
 def test_the_prompt_names_an_older_history_without_calling_it_newer():
     plan = replace(PLAN, older_copies=(NewerCopy("fork.db", 7),))
-    prompt = consent.render(plan, RUN_INPUTS, findings(no_etcd(), plan=plan), screen=UNLIMITED)
+    prompt = render_question(plan, RUN_INPUTS, findings(no_etcd(), plan=plan), screen=UNLIMITED)
     (line,) = [line for line in prompt.splitlines() if "fork.db" in line]
     assert "older history" in line
     assert "ewer" not in line

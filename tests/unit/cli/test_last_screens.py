@@ -24,13 +24,13 @@ from runbook.operate.consent.prompt import Consent
 from runbook.operate.finish import FinishOptions, finish
 from runbook.operate.rollback import RollbackOptions, rollback
 from runbook.runs.directory import all_runs
-from runbook.view.preview import consent
 from tests.support import healthy_cluster
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.question_cases import CASES
+from tests.support.questions import render_question
 from tests.support.screens import Terminal
 from tests.unit.triage import sketches
 
@@ -274,7 +274,7 @@ def test_the_prompt_shows_the_loss_and_the_diff_command_on_one_screen(you):
     plan = healthy_cluster.PLAN
     source = replace(plan.snapshot, source="file:///srv/etcd.db", path=Path("/srv/etcd.db"))
     plan = replace(plan, snapshot=source, file=Path("plan.yaml"))
-    question = consent.render(plan, healthy_cluster.RUN_INPUTS, healthy_cluster.findings(CASES["accident"]))
+    question = render_question(plan, healthy_cluster.RUN_INPUTS, healthy_cluster.findings(CASES["accident"]))
     screen = you.assert_screen_of(f"{question}\n\nType {plan.name} to continue: ")
     assert "390" in screen
     assert "runbook snapshot diff " in screen

@@ -10,7 +10,6 @@ import json
 
 import pytest
 
-from runbook.guidance import stakes
 from runbook.model.reason import MORE_AT_STAKE
 from runbook.model.step import Result
 from runbook.operate.consent.checking import RunChecks
@@ -19,6 +18,7 @@ from runbook.operate.consent.last_look import LastLook
 from runbook.operate.consent.prompt import WAIT_SECONDS
 from runbook.operate.operation import EtcdOperation
 from runbook.procedures.registry import RESTORE
+from runbook.runs import journalled_stakes
 from runbook.runs.directory import all_runs
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
@@ -489,7 +489,7 @@ def test_an_answer_at_a_resume_is_remembered(responder):
     cluster.give_a_terminal()
     cluster.interrupt("StopApiServers", "resume")
     responder.runbook("resume")
-    assert stakes.accepted_stakes(cluster.history).loss.created == 70
+    assert journalled_stakes.accepted_stakes(cluster.history).loss.created == 70
 
 
 def test_a_halted_rollback_needs_its_own_yes_for_a_cluster_that_serves_again(responder):

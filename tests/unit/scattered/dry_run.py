@@ -22,8 +22,8 @@ from runbook.operate.snapshots import recovered_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.planfile.load import load
 from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.view.preview.restore import summarize_stakes
 from tests.support.backup_plan import NODES
+from tests.support.questions import summarize_restore
 
 
 def make_plan(home: Path, snapshot: dict[str, object]) -> Plan:
@@ -65,5 +65,5 @@ def summarize(home: Path, source: SnapshotCandidate, open_disks: Callable[[str],
         restored = content.read(plan.snapshot.path)
         no_answers = [(node, None) for node in plan.nodes]
         findings = list(WhatIsLost()._describe_loss(plan, restored, no_answers, time.time()))
-        rows = summarize_stakes(plan, RunInputs(), findings, UNLIMITED).summary
+        rows = summarize_restore(plan, RunInputs(), findings, UNLIMITED).summary
     return next(row.text for row in rows if row.label == "You lose"), max(restored.revision, restored.compacted)

@@ -5,7 +5,6 @@ import pytest
 from runbook.base.errors import Halted
 from runbook.base.layout import Screen
 from runbook.guidance import explanation, findings, host_facts, run_commands
-from runbook.guidance.before_the_run import had_no_data
 from runbook.model.finding import DEAD_WORKER, NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
 from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.states import HostAnswer, ProbeVerdict
@@ -13,6 +12,7 @@ from runbook.model.step import Result
 from runbook.operate import finish
 from runbook.operate.nodes import workers
 from runbook.procedures.replay import replay
+from runbook.runs.before_the_run import had_no_data
 from runbook.view.report import document, html
 from runbook.view.status_page import content, server
 from tests.support import healthy_cluster

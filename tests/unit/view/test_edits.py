@@ -18,13 +18,13 @@ from runbook.model.plan import FreshHosts, Snapshot, Verify
 from runbook.procedures.registry import procedure_for_plan
 from runbook.procedures.replay import replay
 from runbook.view import status
-from runbook.view.preview import consent
 from runbook.view.report import aftercare
 from runbook.view.report.data_loss import find_run_loss, predict_loss
 from tests.support import protection
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findings, fixed_answer
 from tests.support.journal_lines import HEADER, line, step
 from tests.support.protection import BEFORE, CRON_JOB, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, cron_job, job
+from tests.support.questions import render_question
 from tests.support.snapshot_file import snapshot
 
 SERVES_OBJECTS = True
@@ -79,7 +79,7 @@ def test_the_dry_run_lists_the_edits_and_warns_only_of_the_other_jobs(tmp_path):
     assert hazards["volumes-retained"]["names"] == ["disk"]
     assert hazards["jobs-finished"]["names"] == [JOB]
     assert hazards["jobs"]["names"] == [DELETED_JOB]
-    assert JOB in consent.render(plan, RUN_INPUTS, found, screen=Screen(80, 24))
+    assert JOB in render_question(plan, RUN_INPUTS, found, screen=Screen(80, 24))
     assert PASSWORD not in repr(found)
 
 

@@ -13,13 +13,13 @@ from runbook.comparison.summary import select_counts, summarize
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Snapshot, Verify
 from runbook.procedures.replay import replay
-from runbook.view.preview import consent
 from runbook.view.report import aftercare, document, html, markdown
 from runbook.view.report.data_loss import find_run_loss, predict_loss
 from tests.support.admission_webhooks import NAME, SUSPEND
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, findings, fixed_answer
 from tests.support.journal_lines import HEADER, line, step
 from tests.support.journalled_findings import finding_line
+from tests.support.questions import render_question
 from tests.support.snapshot_file import keyspace, snapshot
 
 IN_SNAPSHOT = {
@@ -93,7 +93,7 @@ def list_task_ids(history):
 
 @pytest.mark.parametrize("name", [name for name in NAMES if name != "csi-on-w1"] + ["csi-on-w"])
 def test_each_hazard_is_visible_at_the_question(plan, found, name):
-    lines = consent.render(plan, RUN_INPUTS, found, screen=Screen(80, 24)).splitlines()
+    lines = render_question(plan, RUN_INPUTS, found, screen=Screen(80, 24)).splitlines()
     assert name in "\n".join(lines[-22:])
 
 

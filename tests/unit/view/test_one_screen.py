@@ -30,12 +30,13 @@ from runbook.operate.planning.preflight import PreflightResult
 from runbook.procedures.registry import RESTORE
 from runbook.runs.entries import CheckResult
 from runbook.survey.collectors.disks import READ_DISKS_SCRIPT
-from runbook.view.preview import checked, consent
+from runbook.view.preview import checked
 from runbook.view.preview.own_steps import format_announcement
 from runbook.view.progress.sentences import describe_findings
 from tests.support.golden import golden
 from tests.support.healthy_cluster import NAMES, PLAN, RUN_INPUTS, certificate, change_answer, findings, fixed_answer
 from tests.support.question_cases import CASES
+from tests.support.questions import render_question, render_resume_question
 from tests.support.running_clusters import find_on_disks
 
 SCREEN = Screen(80, 24)
@@ -85,7 +86,7 @@ def build_plan_from_latest(end: float) -> Plan:
 
 def render_prompt(plan: Plan, inputs: RunInputs, found: list[Finding], skip: tuple[str, ...] = ()) -> list[str]:
     """Return the lines from the typed command to the cursor."""
-    text = format_announcement(plan, (), skip, SCREEN) + consent.render(plan, inputs, found, screen=SCREEN)
+    text = format_announcement(plan, (), skip, SCREEN) + render_question(plan, inputs, found, screen=SCREEN)
     return ["$ runbook run restore.yaml", *text.splitlines(), "", "Type prod to continue:"]
 
 
@@ -181,15 +182,15 @@ def test_the_gravest_warning_stands_below_a_long_table_whatever_its_rank() -> No
     plan = replace(plan, nodes=tuple(nodes), snapshot=replace(plan.snapshot, source=source))
     for rank in list(Rank)[1:]:
         warning = Finding("Any", "m2", Severity.WARNS, "<grave> " + "word " * 25, "word " * 25, rank=rank)
-        lines = [*consent.render(plan, RUN_INPUTS, [warning, *loss], screen=SCREEN).splitlines(), "", "Type prod:"]
+        lines = [*render_question(plan, RUN_INPUTS, [warning, *loss], screen=SCREEN).splitlines(), "", "Type prod:"]
         assert "<grave>" in flatten(lines[-SCREEN.lines :]), rank
 
 
 def test_warnings_stand_by_rank_and_only_minor_ones_are_left_out() -> None:
     found = [Finding("Any", "", Severity.WARNS, f"<{rank}>", rank=rank) for rank in reversed(Rank)]
-    shown = re.findall(r"<(.*)>", consent.render(PLAN, RUN_INPUTS, found, screen=SCREEN))
+    shown = re.findall(r"<(.*)>", render_question(PLAN, RUN_INPUTS, found, screen=SCREEN))
     assert shown == [rank for rank in Rank if rank is not Rank.MINOR]
-    assert re.findall(r"<(.*)>", consent.render_for_resume(PLAN, RUN_INPUTS, found)) == list(Rank)
+    assert re.findall(r"<(.*)>", render_resume_question(PLAN, RUN_INPUTS, found)) == list(Rank)
     blocking = [replace(finding, severity=Severity.BLOCKS) for finding in found]
     refusal = finding_text.format_refusal("checks failed", finding_text.blocking_groups(blocking))
     assert re.findall(r"<(.*)>", refusal) == list(Rank)
@@ -200,8 +201,8 @@ def test_a_gap_is_not_said_again_unless_its_check_is_ignored_or_about_data() -> 
         Finding(str(rank), "m2", Severity.WARNS, f"<{rank}>", rank=rank, ignored=rank is Rank.IGNORED, gap="the disks")
         for rank in (Rank.UNRANKED, Rank.IGNORED, Rank.ROLLBACK, Rank.DATA)
     ]
-    assert re.findall(r"<(.*)>", consent.render(PLAN, RUN_INPUTS, found, screen=SCREEN)) == ["ignored", "data"]
-    assert re.findall(r"<(.*)>", consent.render(PLAN, RUN_INPUTS, found[::2], screen=SCREEN)) == ["rollback"]
+    assert re.findall(r"<(.*)>", render_question(PLAN, RUN_INPUTS, found, screen=SCREEN)) == ["ignored", "data"]
+    assert re.findall(r"<(.*)>", render_question(PLAN, RUN_INPUTS, found[::2], screen=SCREEN)) == ["rollback"]
 
 
 def test_no_check_makes_all_its_warnings_minor() -> None:
@@ -236,7 +237,7 @@ def test_the_end_of_a_log_is_old_after_two_days(age: int, until: str, warns: boo
     assert not finding_text.blocking_groups(found)
     ranks = [finding.rank for reference, finding in index_warnings(found).items() if reference == "source-old"]
     assert ranks == ([Rank.DATA] if warns else [])
-    assert ("source-old" in consent.render(plan, RUN_INPUTS, found, screen=SCREEN)) is warns
+    assert ("source-old" in render_question(plan, RUN_INPUTS, found, screen=SCREEN)) is warns
 
 
 @pytest.mark.slow

@@ -12,10 +12,10 @@ from runbook.base.layout import Screen
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
 from runbook.model.finding import NO_ACTION, NO_WAY_BACK, Finding, Rank, Severity
 from runbook.model.plan import Plan, Recovery
-from runbook.view.preview import consent
 from tests.support.golden import golden
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, Change, findings
 from tests.support.question_cases import CASES
+from tests.support.questions import render_question
 
 SCREEN = Screen(80, 24)
 
@@ -24,7 +24,7 @@ def question(change: Change, shown: Plan = PLAN, screen: Screen = SCREEN) -> lis
     source = replace(shown.snapshot, source=shown.snapshot.source if shown.snapshot.recovery else "file:///srv/etcd.db")
     plan = replace(shown, snapshot=replace(source, path=Path("/srv/etcd.db")), file=Path("plan.yaml"))
     found = [f for f in findings(change) if f.check != "RestoreNeeded"]
-    text = consent.render(plan, RUN_INPUTS, found, screen=screen)
+    text = render_question(plan, RUN_INPUTS, found, screen=screen)
     return re.sub(r"\d+ d( \d+ h)?( \d+ min)?\b|\d+ h( \d+ min)?", "AGE", text).splitlines()
 
 
@@ -57,7 +57,7 @@ def test_the_last_twelve_lines_have_the_decision_and_no_warning_is_dropped(lengt
         Finding("KubeletObeys", "", Severity.WARNS, "no API server", data=NO_ACTION),
     ]
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, source="file:///srv/etcd.db", path=Path("/srv/etcd.db")))
-    text = consent.render(plan, RUN_INPUTS, [newer, *findings(CASES["dead"]), *others, gone, *moot], screen=SCREEN)
+    text = render_question(plan, RUN_INPUTS, [newer, *findings(CASES["dead"]), *others, gone, *moot], screen=SCREEN)
     last = "\n".join(text.splitlines()[-11:])  # an empty line follows
     wanted = (
         PLAN.name,

@@ -18,12 +18,11 @@ from runbook.checks.surveyed import SurveyAnswers
 from runbook.comparison.changes import Changes, compare
 from runbook.comparison.stamps import NODES, Stamp
 from runbook.comparison.summary import describe_by_kind, summarize
-from runbook.guidance.stakes import stakes_of_plan
 from runbook.model.plan import NewerCopy, Snapshot
 from runbook.model.stakes import Loss, Stakes
 from runbook.model.step import Result
+from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.procedures.replay import replay
-from runbook.view.preview import consent, restore
 from runbook.view.report import aftercare, data_loss, document, html, loss_text, markdown
 from runbook.view.report.confirmed import find_confirmed_summary
 from runbook.view.report.data_loss import find_run_loss
@@ -33,6 +32,7 @@ from tests.support.golden import golden
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS
 from tests.support.journal_lines import HEADER, line, step
 from tests.support.journalled_findings import finding_line
+from tests.support.questions import render_question, summarize_restore
 from tests.support.snapshot_file import keyspace, snapshot
 
 TAKEN = datetime(2026, 4, 9, 14, tzinfo=UTC)
@@ -176,7 +176,7 @@ def test_if_only_nodes_have_changed_no_heading_stands_above_a_lone_command(plan)
     summary = summarize(compare(served={NODES + b"m1": Stamp(2, 2)}, replaced={NODES + b"m1": Stamp(9, 2)}))
     figures, *_ = run_check(plan, build_answers(SET_UP, revision=9))
     found = [replace(figures, data={**figures.data, **summary, "at_least": False, "why": ""})]
-    assert restore.summarize_stakes(plan, RUN_INPUTS, found, Screen(80, 24)).objects == []
+    assert summarize_restore(plan, RUN_INPUTS, found, Screen(80, 24)).objects == []
 
 
 def test_changes_to_existing_nodes_are_counted_only_for_programs():
@@ -217,7 +217,7 @@ def test_a_newer_copy_is_named_on_every_screen(plan, member, final):
     place = "host://m2/<b>$(id).db"
     plan = replace(plan, newer_copies=(NewerCopy(place, 77, "2026-04-09T15:00:00Z"), NewerCopy(plan.snapshot.source)))
     found = run_check(plan, member)
-    assert place in "".join(consent.render(plan, RUN_INPUTS, found, screen=Screen(80, 24)).splitlines()[-12:])
+    assert place in "".join(render_question(plan, RUN_INPUTS, found, screen=Screen(80, 24)).splitlines()[-12:])
     history = replay_restore(found, final)
     report = document.gather_contents(history.lines, history)
     assert [one["source"] for one in report["lost"].document()["newer_copies"]] == [place]
@@ -249,7 +249,7 @@ def render_every_format(history):
 def test_before_the_outage_the_report_repeats_the_prompt(plan, member):
     found = run_check(plan, member)
     history = replay_waiting_run(found)
-    prompt = restore.summarize_stakes(plan, RUN_INPUTS, found, Screen(80, 24)).summary
+    prompt = summarize_restore(plan, RUN_INPUTS, found, Screen(80, 24)).summary
     confirmed = find_confirmed_summary(history).rows
     assert [row.label for row in confirmed] == [row.label for row in prompt]
     assert [row.text for row in confirmed[3:]] == [row.text for row in prompt[3:]]

@@ -1,4 +1,4 @@
-"""Find out what is at stake: from the findings of the checks, or from a run's journal."""
+"""What a run's journal shows to be at stake, and what it shows as accepted."""
 
 from __future__ import annotations
 
@@ -6,14 +6,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from runbook.comparison.count import parse_newer_copies
-from runbook.guidance.findings import problems_to_read
 from runbook.model import check_ids
 from runbook.model.events import Event
 from runbook.model.finding import NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
 from runbook.model.observations import ClusterState, LossFigures
-from runbook.model.plan import Plan
 from runbook.model.stakes import DataState, OldData, RollbackProspect, ServiceLevel, Stakes
-from runbook.model.step import RunInputs
 from runbook.runs.entries import CheckResult
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
@@ -24,16 +21,6 @@ CONFIRMED_KEY = "confirmed"
 """Field of a line ``stakes``: the command has ``--yes``, or a person has answered its question."""
 
 
-def stakes_of_plan(plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> Stakes:
-    """Return the stakes of a restore, from the findings of its first checks."""
-    members = [node.name for node in plan.members]
-    hosts = tuple(name for name in members if name not in inputs.absent)
-    stakes = replace(
-        _stakes_from_findings(findings, members), hosts=hosts, source=inputs.sha256 if inputs.is_sha256_known else ""
-    )
-    return replace(stakes, rollback=RollbackProspect.NO_DATA) if plan.fresh_hosts else stakes
-
-
 def latest_stakes(history: RunHistory) -> Stakes:
     """Return the stakes of the newest generation, as they were at the last look."""
     if recorded := _recorded_stakes(history, "stakes"):
@@ -41,7 +28,7 @@ def latest_stakes(history: RunHistory) -> Stakes:
     return (
         Stakes()
         if history.generation.is_rollback or history.repairs
-        else _stakes_from_findings(history.findings, history.members)
+        else stakes_from_findings(history.findings, history.members)
     )
 
 
@@ -61,7 +48,7 @@ def accepted_stakes(history: RunHistory) -> Stakes | None:
     first_command_history = replace(
         history, lines=[line for line in history.lines if line["epoch"] <= results[0].epoch]
     )
-    stakes = _stakes_from_findings(first_command_history.findings, history.members)
+    stakes = stakes_from_findings(first_command_history.findings, history.members)
     # Before its etcdctl is uploaded, a run cannot tell whether etcd serves.
     return replace(stakes, service=None) if history.header.get("etcdctl_sha256") else stakes
 
@@ -97,7 +84,7 @@ def _recorded_stakes(history: RunHistory, key: str) -> Stakes | None:
     return Stakes.from_stored(looks[-1].get(key)) if looks else None
 
 
-def _stakes_from_findings(findings: Sequence[Finding], members: Sequence[str]) -> Stakes:
+def stakes_from_findings(findings: Sequence[Finding], members: Sequence[str]) -> Stakes:
     """Return what is at stake according to these findings.
 
     A check states its part in ``Finding.stakes``. The journal does not keep that field, so the stakes are also worked
@@ -148,6 +135,6 @@ def _infer_rollback(
         return RollbackProspect.NO_DATA
     if any(finding.rules_out_old_data for finding in findings):
         return RollbackProspect.DATA_DAMAGED
-    if any(finding.check == check_ids.WAY_BACK for finding in problems_to_read(findings)):
+    if any(finding.check == check_ids.WAY_BACK and finding.needs_attention for finding in findings):
         return RollbackProspect.DOUBTFUL
     return RollbackProspect.POSSIBLE if findings else None

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from runbook.guidance import stakes
 from runbook.model import check_ids
 from runbook.model.finding import SALVAGED_SOURCE, Finding, Severity
 from runbook.model.observations import Alarms, Voters
 from runbook.model.stakes import DataState, RollbackProspect
+from runbook.runs import journalled_stakes
 from runbook.runs.run_history import RunHistory
 
 
@@ -23,14 +23,14 @@ def had_no_data(history: RunHistory) -> bool:
         return False
     return (
         not history.is_on_fresh_hosts
-        and stakes.latest_stakes(history).rollback is RollbackProspect.NO_DATA
+        and journalled_stakes.latest_stakes(history).rollback is RollbackProspect.NO_DATA
         and not _did_final_count_find_data(history)
     )
 
 
 def _did_final_count_find_data(history: RunHistory) -> bool:
     """Return True if the final count has read a member's old data where the last look had found none."""
-    old_data = stakes.latest_stakes(history).old_data.get(history.loss.member) if history.loss else None
+    old_data = journalled_stakes.latest_stakes(history).old_data.get(history.loss.member) if history.loss else None
     return old_data is not None and old_data.state is DataState.NONE
 
 
@@ -41,7 +41,7 @@ def was_salvaged(history: RunHistory) -> bool:
 
 def hosts_with_damaged_data(history: RunHistory) -> list[str]:
     """Return the members on which the checks of a restore found damaged old data."""
-    return stakes.latest_stakes(history).hosts_with_data(DataState.DAMAGED)
+    return journalled_stakes.latest_stakes(history).hosts_with_data(DataState.DAMAGED)
 
 
 def has_no_way_back(history: RunHistory) -> bool:
@@ -50,7 +50,7 @@ def has_no_way_back(history: RunHistory) -> bool:
         return False
     if history.is_old_data_restorable is not None:  # a rollback has looked, and knows more than the checks
         return not history.is_old_data_restorable
-    return stakes.latest_stakes(history).is_final and not _did_final_count_find_data(history)
+    return journalled_stakes.latest_stakes(history).is_final and not _did_final_count_find_data(history)
 
 
 def voters_before_repair(history: RunHistory) -> Voters | None:
