@@ -15,8 +15,8 @@ command -v "$python" > /dev/null || say "$python is missing: install Python 3.15
   say "$("$python" --version) is too old: install Python 3.15, or name it, as in: make PYTHON=/opt/python/bin/python3"
 # The demo's hosts run as another user, who may not be able to follow a link in your home directory.
 python=$("$python" -c 'import os, sys; print(os.path.realpath(sys.executable))')
-"$python" -c 'import ssl, venv' 2> /dev/null ||
-  say "$python lacks the module ssl or venv of its standard library"
+"$python" -c 'import compression.zstd, ssl, venv' 2> /dev/null ||
+  say "$python lacks the module compression.zstd, ssl or venv of its standard library"
 
 why_not_installed() {
   if "$python" -c 'import sys; sys.exit(sys.version_info < (3, 16))'; then
