@@ -60,40 +60,40 @@ class Rank(StrEnum):
         return list(Rank).index(self)
 
 
-ADVICE_FOR_LATER: Mapping[str, Any] = {"later": True}
+ADVICE_FOR_LATER: Mapping[str, Any] = frozendict(later=True)
 """The ``data`` of a warning whose advice is for after the restore. The result of the run repeats the advice."""
-SETTLED_BY_RESTORE: Mapping[str, Any] = {"settled": True}
+SETTLED_BY_RESTORE: Mapping[str, Any] = frozendict(settled=True)
 """The ``data`` of a warning that the restore itself settles, or that is no part of the incident.
 The result of the run leaves it out."""
-NO_ACTION: Mapping[str, Any] = {**SETTLED_BY_RESTORE, "no_action": True}
+NO_ACTION: Mapping[str, Any] = frozendict(SETTLED_BY_RESTORE, no_action=True)
 """The ``data`` of a warning that the run takes care of. Only JSON, the report and ``--explain`` have it."""
-NO_OLD_DATA: Mapping[str, Any] = {**SETTLED_BY_RESTORE, "no_old_data": True}
+NO_OLD_DATA: Mapping[str, Any] = frozendict(SETTLED_BY_RESTORE, no_old_data=True)
 """The ``data`` of the warning that a host has no data to set aside."""
-NO_WAY_BACK: Mapping[str, Any] = {"no_way_back": True}
+NO_WAY_BACK: Mapping[str, Any] = frozendict(no_way_back=True)
 """The ``data`` of the warning that no host has old data that a rollback could read."""
-SALVAGED_SOURCE: Mapping[str, Any] = {"salvaged": True}
+SALVAGED_SOURCE: Mapping[str, Any] = frozendict(salvaged=True)
 """In the data of a warning: the restored data was salvaged from the old data, which is damaged."""
-EARLIER_RUN_DATA: Mapping[str, Any] = {"earlier_run_data": True}
+EARLIER_RUN_DATA: Mapping[str, Any] = frozendict(earlier_run_data=True)
 """In the data of a warning: the host has data of an earlier run, so the cluster may have been restored."""
 OBSTACLE = "obstacle"
 """In the data of a warning about a rollback: what may prevent one, in a few words."""
-DEAD_WORKER: Mapping[str, Any] = {"dead_worker": True}
+DEAD_WORKER: Mapping[str, Any] = frozendict(dead_worker=True)
 """The ``data`` of the warning that a worker does not answer. Many of these are shown as one."""
-OTHER_CA: Mapping[str, Any] = {**SETTLED_BY_RESTORE, "other_ca": True}
+OTHER_CA: Mapping[str, Any] = frozendict(SETTLED_BY_RESTORE, other_ca=True)
 """The ``data`` of the warning that the snapshot is of another CA. The result has tasks in its place."""
-OLD_CLUSTER_INFO: Mapping[str, Any] = {**OTHER_CA, "cluster_info": True}
+OLD_CLUSTER_INFO: Mapping[str, Any] = frozendict(OTHER_CA, cluster_info=True)
 """The same for a cluster that nodes join with kubeadm."""
 REVISION_UNKNOWN = "snapshot-revision-unknown"
 """The code of the finding that the snapshot's revision could not be read."""
 NOT_BACK = "not_back"
 """In the data of a finding: the objects that are not as they were."""
-CLUSTER_DOWN: Mapping[str, Any] = {"cluster_down": True}
+CLUSTER_DOWN: Mapping[str, Any] = frozendict(cluster_down=True)
 """The ``data`` of the findings after a repair, if no host of its plan serves clients."""
-UNKNOWN_ANSWER: Mapping[str, Any] = {"unknown": True}
+UNKNOWN_ANSWER: Mapping[str, Any] = frozendict(unknown=True)
 """The ``data`` of the finding that a guard's own command on a host has failed or timed out."""
 OTHER_SOURCES = "other_sources"
 """In the data of a blocking finding: the values of ``--snapshot`` that pass its check, each with its consequence."""
-PARTIAL_PASSES: Mapping[str, Any] = {"partial_passes": True}
+PARTIAL_PASSES: Mapping[str, Any] = frozendict(partial_passes=True)
 """In the data of a blocking finding: it only warns with ``--partial``."""
 TASK = "task"
 """In the data of a finding: the reason and the command of work by hand that is left after the run."""

@@ -486,24 +486,26 @@ class RevertManifests(Repair):
         return None
 
 
-KINDS: Mapping[str, type[Repair]] = {
-    kind.verb: kind
-    for kind in (
-        Restart,
-        Renew,
-        Reissue,
-        Readdress,
-        ClearAlarm,
-        Remove,
-        Replace,
-        Add,
-        PrepareRestore,
-        Fence,
-        Undelete,
-        Revert,
-        RevertManifests,
-    )
-}
+KINDS: Mapping[str, type[Repair]] = frozendict(
+    {
+        kind.verb: kind
+        for kind in (
+            Restart,
+            Renew,
+            Reissue,
+            Readdress,
+            ClearAlarm,
+            Remove,
+            Replace,
+            Add,
+            PrepareRestore,
+            Fence,
+            Undelete,
+            Revert,
+            RevertManifests,
+        )
+    }
+)
 _COMMON_FIELDS = "target manifest_from config_file then_start keep_history"
 FORMS: Forms = {
     Restart: Form(_COMMON_FIELDS),

@@ -62,35 +62,39 @@ class Fault(StrEnum):
     """The webhook answered, but not with success. A redirect is refused too."""
 
 
-MEANINGS: Mapping[str, CauseAndRemedy] = {
-    Fault.MISSING: CauseAndRemedy(
-        "This machine does not have the URL of a webhook.",
-        "Set the environment variable, or create the file, that `spec.notify` names.",
-    ),
-    Fault.INVALID: CauseAndRemedy(
-        "The URL of a webhook is not an https:// URL, so runbook does not use it.",
-        "Correct the URL in the environment variable or file that `spec.notify` names.",
-    ),
-    Fault.SECRET_MISSING: CauseAndRemedy(
-        "This machine does not have the headers or the routing key of a webhook.",
-        "Set the environment variable, or create the file, that `spec.notify` names.",
-    ),
-    Fault.SECRET_INVALID: CauseAndRemedy(
-        "The headers or the routing key of a webhook cannot be sent as they are written.",
-        "Write each header as `Name: value` on its own line, and a routing key without any other text.",
-    ),
-    Fault.UNREACHABLE: CauseAndRemedy(
-        "No connection to the webhook was possible.",
-        "Check the name and port in the URL, the network, and HTTPS_PROXY.",
-    ),
-    Fault.UNTRUSTED: CauseAndRemedy(
-        "The webhook's certificate is not trusted.",
-        "Check the name in the URL. For a private CA, set SSL_CERT_FILE to its certificate.",
-    ),
-    Fault.SILENT: CauseAndRemedy("The webhook did not answer in time.", "Check the network and the webhook's server."),
-    Fault.REFUSED: CauseAndRemedy(
-        "The webhook refused the event, or answered with a redirect.",
-        "Check the URL, the headers and the routing key. The journal has the HTTP status.",
-    ),
-}
+MEANINGS: Mapping[str, CauseAndRemedy] = frozendict(
+    {
+        Fault.MISSING: CauseAndRemedy(
+            "This machine does not have the URL of a webhook.",
+            "Set the environment variable, or create the file, that `spec.notify` names.",
+        ),
+        Fault.INVALID: CauseAndRemedy(
+            "The URL of a webhook is not an https:// URL, so runbook does not use it.",
+            "Correct the URL in the environment variable or file that `spec.notify` names.",
+        ),
+        Fault.SECRET_MISSING: CauseAndRemedy(
+            "This machine does not have the headers or the routing key of a webhook.",
+            "Set the environment variable, or create the file, that `spec.notify` names.",
+        ),
+        Fault.SECRET_INVALID: CauseAndRemedy(
+            "The headers or the routing key of a webhook cannot be sent as they are written.",
+            "Write each header as `Name: value` on its own line, and a routing key without any other text.",
+        ),
+        Fault.UNREACHABLE: CauseAndRemedy(
+            "No connection to the webhook was possible.",
+            "Check the name and port in the URL, the network, and HTTPS_PROXY.",
+        ),
+        Fault.UNTRUSTED: CauseAndRemedy(
+            "The webhook's certificate is not trusted.",
+            "Check the name in the URL. For a private CA, set SSL_CERT_FILE to its certificate.",
+        ),
+        Fault.SILENT: CauseAndRemedy(
+            "The webhook did not answer in time.", "Check the network and the webhook's server."
+        ),
+        Fault.REFUSED: CauseAndRemedy(
+            "The webhook refused the event, or answered with a redirect.",
+            "Check the URL, the headers and the routing key. The journal has the HTTP status.",
+        ),
+    }
+)
 """What each fault means, and what to do."""

@@ -13,7 +13,7 @@ MAX_PARALLEL_WORKERS = 32
 each command in the journal. The further ones must neither delay a restore nor swell its journal."""
 FURTHER_WORKERS_KEY = "workers"
 """The key in a finding's ``data`` for the further workers whose step is left to a person."""
-UNFIT: Mapping[str, Any] = {"unfit": True}
+UNFIT: Mapping[str, Any] = frozendict({"unfit": True})
 """The ``data`` of a finding about a worker that does not work before the run."""
 WORKING, NOT_READY = "working", "not_ready"
 """Keys in a finding's ``data``, each with names of Nodes."""

@@ -158,20 +158,22 @@ class StakesCompared(Entry):
     api_ready_on: list[str] = field(default_factory=list)
 
 
-ENTRY_CLASSES: Mapping[str, type[Entry]] = {
-    Event.ENGINE: EngineStart,
-    Event.ADOPTED: EngineStart,
-    Event.STATE: StateChange,
-    Event.STEP: StepChange,
-    Event.BEGIN: HostCommand,
-    Event.BEGUN: HostCommand,
-    Event.END: HostCommand,
-    Event.FINDING: CheckResult,
-    Event.ABSENT: Absence,
-    Event.SERVING: Serving,
-    Event.REVIVED: Revival,
-    Event.STAKES: StakesCompared,
-}
+ENTRY_CLASSES: Mapping[str, type[Entry]] = frozendict(
+    {
+        Event.ENGINE: EngineStart,
+        Event.ADOPTED: EngineStart,
+        Event.STATE: StateChange,
+        Event.STEP: StepChange,
+        Event.BEGIN: HostCommand,
+        Event.BEGUN: HostCommand,
+        Event.END: HostCommand,
+        Event.FINDING: CheckResult,
+        Event.ABSENT: Absence,
+        Event.SERVING: Serving,
+        Event.REVIVED: Revival,
+        Event.STAKES: StakesCompared,
+    }
+)
 _KEY_OF_FIELD = {"from_": "from", "user_at_machine": "holder", "returning_node": "joining"}
 
 

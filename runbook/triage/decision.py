@@ -27,26 +27,28 @@ from runbook.triage.ways.snapshot import FromSnapshot
 from runbook.triage.ways.survivor import FromSurvivor
 from runbook.triage.ways.undelete import UndeleteObjects
 
-WAYS: Mapping[Cure, WayRule] = {
-    way.id: way
-    for way in (
-        DoNothing(),
-        FenceEmpty(),
-        ReissueCertificatesRule(),
-        RenewCertificatesRule(),
-        ClearAlarms(),
-        RevertToFormer(),
-        RestartStopped(),
-        Investigate(),
-        ReplaceMembers(),
-        MoveToNewAddress(),
-        FromSurvivor(),
-        UndeleteObjects(),
-        PointInTime(),
-        FromSnapshot(),
-        SalvageDisk(),
-    )
-}
+WAYS: Mapping[Cure, WayRule] = frozendict(
+    {
+        way.id: way
+        for way in (
+            DoNothing(),
+            FenceEmpty(),
+            ReissueCertificatesRule(),
+            RenewCertificatesRule(),
+            ClearAlarms(),
+            RevertToFormer(),
+            RestartStopped(),
+            Investigate(),
+            ReplaceMembers(),
+            MoveToNewAddress(),
+            FromSurvivor(),
+            UndeleteObjects(),
+            PointInTime(),
+            FromSnapshot(),
+            SalvageDisk(),
+        )
+    }
+)
 """In the order in which ways of the same rank are taken."""
 RESTORES = tuple(cure for cure, way in WAYS.items() if isinstance(way, RestoreRule))
 

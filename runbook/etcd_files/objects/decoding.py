@@ -160,15 +160,17 @@ _SCALARS: Mapping[str, Callable[[Any], object]] = {
     "int32": _to_signed,
     "int64": _to_signed,
 }
-LEAVES: Mapping[str, Callable[[Any], object]] = {
-    **_SCALARS,
-    "Time": _decode_time,
-    "MicroTime": lambda data: _decode_time(data, "microseconds"),
-    "Quantity": lambda data: _decode_text(dict(fields(data)).get(1, b"0")),
-    "IntOrString": _decode_int_or_string,
-    "RawExtension": _decode_embedded,
-    "FieldsV1": _decode_embedded,
-}
+LEAVES: Mapping[str, Callable[[Any], object]] = frozendict(
+    {
+        **_SCALARS,
+        "Time": _decode_time,
+        "MicroTime": lambda data: _decode_time(data, "microseconds"),
+        "Quantity": lambda data: _decode_text(dict(fields(data)).get(1, b"0")),
+        "IntOrString": _decode_int_or_string,
+        "RawExtension": _decode_embedded,
+        "FieldsV1": _decode_embedded,
+    }
+)
 """Scalars, and the types that have a JSON form of their own."""
 
 # Change a stored object as an API server does when it reads the object. Two kinds may be stored as v1beta1, which no

@@ -55,25 +55,27 @@ _SLOW_SECONDS = 10.0
 MAX_PHRASE_LENGTH = 80
 MAX_ANSWER_LENGTH = 60
 """Maximum characters of the reason for a wait, and of a host's answer in it, which else names the condition."""
-SENTENCES: Mapping[str, str] = {
-    Event.RUN: "run {run}, started by {holder}",
-    Event.BEGUN: "",  # started before this view; the step's next line reports the result
-    Event.MANUAL_COMMANDS: "",  # the error that follows shows the lines
-    Event.COPY: "  ! {host} did not save its copy of the journal: {said}",
-    Event.COUNTING: "counting the lost changes in the replaced data; the cluster keeps serving during the count",
-    Event.EDITS_CHOSEN: "the edits that protect volumes and Jobs were chosen",
-    Event.EDITS_WRITTEN: "",  # the verification and the result report a failure
-    Event.LOCAL_APPROVED: "the plan's local commands were approved for this machine",
-    Event.MANIFEST: "{host}: the changed {file} is accepted (sha256 {is}, was {was})",
-    Event.OUTCOME_CHECKED: "the hosts were asked how the run ended",
-    Event.PAUSES_ADDED: "`resume --pause-at` has added a pause",
-    Event.REPLACED: "the etcd member of {host} was removed or replaced, so its pending steps cannot run",
-    Event.SKIP: "",  # each of these steps says so in its turn
-    Event.SNAPSHOT_KEPT: "runbook could not confirm that the source still has the snapshot, so {host} keeps {path}",
-    Event.SUPERSEDED: "the hosts refuse commands from this machine: {said}",
-    Event.UNRECORDED: "  ! {place} has no record of the writes that this run has given up ({said}); save a new "
-    "snapshot soon, so that ?latest cannot bring those writes back",
-}
+SENTENCES: Mapping[str, str] = frozendict(
+    {
+        Event.RUN: "run {run}, started by {holder}",
+        Event.BEGUN: "",  # started before this view; the step's next line reports the result
+        Event.MANUAL_COMMANDS: "",  # the error that follows shows the lines
+        Event.COPY: "  ! {host} did not save its copy of the journal: {said}",
+        Event.COUNTING: "counting the lost changes in the replaced data; the cluster keeps serving during the count",
+        Event.EDITS_CHOSEN: "the edits that protect volumes and Jobs were chosen",
+        Event.EDITS_WRITTEN: "",  # the verification and the result report a failure
+        Event.LOCAL_APPROVED: "the plan's local commands were approved for this machine",
+        Event.MANIFEST: "{host}: the changed {file} is accepted (sha256 {is}, was {was})",
+        Event.OUTCOME_CHECKED: "the hosts were asked how the run ended",
+        Event.PAUSES_ADDED: "`resume --pause-at` has added a pause",
+        Event.REPLACED: "the etcd member of {host} was removed or replaced, so its pending steps cannot run",
+        Event.SKIP: "",  # each of these steps says so in its turn
+        Event.SNAPSHOT_KEPT: "runbook could not confirm that the source still has the snapshot, so {host} keeps {path}",
+        Event.SUPERSEDED: "the hosts refuse commands from this machine: {said}",
+        Event.UNRECORDED: "  ! {place} has no record of the writes that this run has given up ({said}); save a new "
+        "snapshot soon, so that ?latest cannot bring those writes back",
+    }
+)
 
 
 class Tracker:

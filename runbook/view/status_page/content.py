@@ -35,28 +35,32 @@ from runbook.view.status import describe_silent_hosts
 
 Item = tuple[str, ...]
 """An item of a list: its class in the style sheet, then its texts."""
-CLASS_AND_MARK: Mapping[str, tuple[str, Mark]] = {
-    StepState.PENDING: ("", Mark.WAITING),
-    StepState.ACTING: ("now", Mark.ACTING),
-    StepState.DONE: ("good", Mark.DONE),
-    StepState.SKIPPED: ("", Mark.ABSENT),
-    StepState.BLOCKED: ("bad", Mark.NO),
-    StepState.FAILED: ("bad", Mark.NO),
-    StepState.UNKNOWN: ("bad", Mark.UNKNOWN),
-    StepState.UNDOING: ("now", Mark.ACTING),
-    StepState.UNDONE: ("", Mark.UNDONE),
-    StepState.STUCK: ("bad", Mark.NO),
-}
+CLASS_AND_MARK: Mapping[str, tuple[str, Mark]] = frozendict(
+    {
+        StepState.PENDING: ("", Mark.WAITING),
+        StepState.ACTING: ("now", Mark.ACTING),
+        StepState.DONE: ("good", Mark.DONE),
+        StepState.SKIPPED: ("", Mark.ABSENT),
+        StepState.BLOCKED: ("bad", Mark.NO),
+        StepState.FAILED: ("bad", Mark.NO),
+        StepState.UNKNOWN: ("bad", Mark.UNKNOWN),
+        StepState.UNDOING: ("now", Mark.ACTING),
+        StepState.UNDONE: ("", Mark.UNDONE),
+        StepState.STUCK: ("bad", Mark.NO),
+    }
+)
 """The class and the mark of a step, by its state."""
-MARK_WORDS: Mapping[Mark, str] = {
-    Mark.WAITING: "waiting",
-    Mark.ACTING: "in progress",
-    Mark.DONE: "done",
-    Mark.NO: "failed",
-    Mark.UNKNOWN: "no answer",
-    Mark.UNDONE: "undone",
-    Mark.ABSENT: "absent",
-}
+MARK_WORDS: Mapping[Mark, str] = frozendict(
+    {
+        Mark.WAITING: "waiting",
+        Mark.ACTING: "in progress",
+        Mark.DONE: "done",
+        Mark.NO: "failed",
+        Mark.UNKNOWN: "no answer",
+        Mark.UNDONE: "undone",
+        Mark.ABSENT: "absent",
+    }
+)
 """The state of a step on one host."""
 OVER = "The run has ended. This page is not updated any more."
 MESSAGES = 12

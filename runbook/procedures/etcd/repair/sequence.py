@@ -42,19 +42,21 @@ from runbook.procedures.etcd.steps.prepare import CheckEverything
 from runbook.procedures.etcd.steps.verify import VerifyCluster
 lazy from runbook.procedures.etcd.repair.check_lists import REPAIR, REPAIRED, REVERT
 
-STEP_BUILDERS: Mapping[type[Repair], Callable[[RepairGroup], Iterator[Step]]] = {
-    Restart: services.build_restart_steps,
-    Renew: renewal.build_steps,
-    Reissue: reissuing.build_steps,
-    Readdress: readdressing.build_steps,
-    ClearAlarm: alarms.build_steps,
-    Remove: member_order.build_remove_steps,
-    Replace: member_order.build_replace_steps,
-    Add: member_order.build_add_steps,
-    PrepareRestore: services.build_prepare_restore_steps,
-    Fence: fencing.build_steps,
-    RevertManifests: reverting.build_steps,
-}
+STEP_BUILDERS: Mapping[type[Repair], Callable[[RepairGroup], Iterator[Step]]] = frozendict(
+    {
+        Restart: services.build_restart_steps,
+        Renew: renewal.build_steps,
+        Reissue: reissuing.build_steps,
+        Readdress: readdressing.build_steps,
+        ClearAlarm: alarms.build_steps,
+        Remove: member_order.build_remove_steps,
+        Replace: member_order.build_replace_steps,
+        Add: member_order.build_add_steps,
+        PrepareRestore: services.build_prepare_restore_steps,
+        Fence: fencing.build_steps,
+        RevertManifests: reverting.build_steps,
+    }
+)
 _STACKED_ONLY_STEPS = (node_files.IssueFiles, members.StopClients, members.StartClients)
 
 
