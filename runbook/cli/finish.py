@@ -10,9 +10,10 @@ from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import OUTPUT, RUN, YES
 from runbook.cli.output import listener_for, show_result_without_run, show_run_result
-from runbook.guidance import explanation, run_selection
+from runbook.guidance import explanation
 from runbook.operate.finish import FinishOptions
 from runbook.operate.finish import finish as finish_run
+from runbook.operate.selection import run_selection
 from runbook.operate.wrap_up import discarding
 from runbook.stores.copying import shared_copy
 

@@ -11,7 +11,8 @@ from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.cli.options import RUN
 from runbook.cli.result import show
-from runbook.guidance import approved_plan, run_selection
+from runbook.guidance import approved_plan
+from runbook.operate.selection import run_selection
 from runbook.procedures.replay import replay
 from runbook.view.report import document as report_view
 from runbook.view.report import terminal

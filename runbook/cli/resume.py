@@ -22,10 +22,10 @@ from runbook.cli.options import (
     YES,
 )
 from runbook.cli.output import listener_for, show_run_result
-from runbook.guidance import run_selection
 from runbook.operate import resume as use_case
 from runbook.operate.adopt import own_run
 from runbook.operate.consent.prompt import Consent
+from runbook.operate.selection import run_selection
 
 
 @click.command(epilog="Example: runbook resume --without m3")

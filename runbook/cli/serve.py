@@ -16,7 +16,7 @@ from runbook.base.ip_versions import with_port
 from runbook.base.process import interrupt_on_signals
 from runbook.cli.options import OUTPUT, RUN
 from runbook.cli.result import show
-from runbook.guidance import run_selection
+from runbook.operate.selection import run_selection
 from runbook.view.status_page.access import PageAccess
 from runbook.view.status_page.content import make_content_reader
 from runbook.view.status_page.server import PageServer

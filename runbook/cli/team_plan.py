@@ -8,10 +8,10 @@ from pathlib import Path
 
 from runbook.discovery.init import InitRequest
 from runbook.discovery.origin import Origin
-from runbook.guidance.plan_handle import load_handle
 from runbook.hosts.connecting import require_local_node_is_here
 from runbook.model.login_options import LoginOptions
 from runbook.model.plan import RestorePlan
+from runbook.operate.selection.plan_handle import load_handle
 from runbook.planfile import load as planfile
 from runbook.planfile.problems import PlanErrors
 

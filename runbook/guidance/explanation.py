@@ -345,3 +345,8 @@ def _describe_old_data(history: RunHistory) -> str:
     if swap_state in (StepState.PENDING, StepState.BLOCKED, StepState.UNDONE):
         return DATA_IN_PLACE.format(kept=outgoing)
     return DATA_IN_EITHER_PLACE.format(kept=outgoing)
+
+
+def describe_unreadable(reference: str) -> str:
+    """Return what stands for the state of a run whose journal gives the error with this reference."""
+    return "of a later release" if reference == "other-version" else "journal damaged"

@@ -25,6 +25,8 @@ RUN_STATES = tuple(RunStatus)
 UNDER_WAY = (RunStatus.PLANNED, RunStatus.PREPARING, RunStatus.OUTAGE, RunStatus.REPAIRING, RunStatus.VERIFYING)
 """The states of a run that goes forward, and has not stopped."""
 UNFINISHED_ROLLBACK = (RunStatus.ROLLING_BACK, RunStatus.STUCK)
+ENDED_STATES = (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
+"""States in which nothing is left to resume, and a rollback is a separate decision."""
 ROLLBACK_STATUSES = (*UNFINISHED_ROLLBACK, RunStatus.ROLLED_BACK)
 
 

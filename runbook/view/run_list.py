@@ -8,7 +8,7 @@ from typing import NamedTuple
 from runbook.base.errors import RunbookError
 from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, format_timestamp, printable
-from runbook.guidance.run_selection import describe_unreadable
+from runbook.guidance.explanation import describe_unreadable
 from runbook.procedures.registry import procedure_of_run
 from runbook.runs.run_history import RunHistory
 from runbook.view.status import needs_a_process

@@ -9,10 +9,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.errors import HostLocked, RunbookError
-from runbook.guidance import plan_handle, run_selection
 from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.foreign_lock import host_locked_error
-from runbook.guidance.run_selection import LocalRun
 from runbook.hosts.connecting import host_connector
 from runbook.model.host_lock import foreign_lock_reason, plan_name_in
 from runbook.model.plan import Plan
@@ -20,6 +18,8 @@ from runbook.model.step import RunInputs
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
 from runbook.operate.adopt import plan_runs
 from runbook.operate.adopt.plan_runs import RunListing, RunOnHosts
+from runbook.operate.selection import plan_handle, run_selection
+from runbook.operate.selection.run_selection import LocalRun
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,6 @@ from pathlib import Path
 from runbook.base import terminal
 from runbook.base.errors import ClosingSentences, HostLocked, NextStep, Refused, UsageError
 from runbook.base.text import format_timestamp, listed, printable
-from runbook.guidance import later_refusal, plan_handle, run_selection
 from runbook.guidance.foreign_lock import read_lock_holders
 from runbook.model.host_lock import describe_lock_holder
 from runbook.model.plan import Plan
@@ -17,6 +16,7 @@ from runbook.model.transport import Hosts
 from runbook.operate.adopt import meant_run, plan_runs
 from runbook.operate.adopt.meant_run import MeantRun
 from runbook.operate.adopt.plan_runs import RunListing, RunOnHosts
+from runbook.operate.selection import later_refusal, plan_handle, run_selection
 from runbook.planfile.problems import PlanErrors
 from runbook.runs.directory import Run
 

@@ -13,7 +13,6 @@ from pathlib import Path
 from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.pasting import format_command
 from runbook.base.text import columns, listed, printable
-from runbook.guidance import plan_handle
 from runbook.model.command_lines import adopt_command, triage_command
 from runbook.model.host_lock import plan_name_in
 from runbook.model.plan import Plan
@@ -23,6 +22,7 @@ from runbook.model.trouble import HostFailure
 from runbook.operate.adopt import host_copies, journal_choice
 from runbook.operate.adopt.host_copies import NO_RUN_DIRECTORY, PLAN_FILE, HostCopy, KnownRuns
 from runbook.operate.adopt.journal_choice import JournalChoice
+from runbook.operate.selection import plan_handle
 from runbook.planfile import load as planfile
 from runbook.planfile.problems import PlanErrors
 from runbook.runs import local_checks

@@ -14,7 +14,6 @@ from runbook.base.plain_data import to_plain
 from runbook.base.text import group_hosts_by_message, listed, visible
 from runbook.base.untrusted import ParseError
 from runbook.cluster import kept_data
-from runbook.guidance import run_selection
 from runbook.model.events import Event
 from runbook.model.host_lock import plan_name_in
 from runbook.model.kept_files import KeptDirectory
@@ -23,6 +22,7 @@ from runbook.model.states import describe_command_failure
 from runbook.model.step import Action, Result
 from runbook.model.transport import Hosts
 from runbook.operate.adopt import meant_run, plan_runs
+from runbook.operate.selection import run_selection
 from runbook.procedures.replay import replay
 
 QUESTION = "Remove these files, although they may be the only copy? This cannot be undone."

@@ -9,13 +9,13 @@ from dataclasses import replace
 from runbook.base.errors import Refused
 from runbook.engine.probing import ask_once
 from runbook.guidance import next_steps
-from runbook.guidance.plan_handle import start_time_in
 from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.model.plan import Plan
 from runbook.model.reason import NO_ANSWER_IN_TIME
 from runbook.model.states import ProbeVerdict, answers_other_than_yes, answers_with, describe_objections
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
+from runbook.operate.selection.plan_handle import start_time_in
 from runbook.procedures.registry import procedure_of_run
 from runbook.runs.run_history import RunHistory
 

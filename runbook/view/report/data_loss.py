@@ -15,7 +15,6 @@ from runbook.comparison.hazards import ACCESS_BACK, ACCESS_CHANGED, HAZARDS, JOB
 from runbook.comparison.protection.remaining import apply_edits
 from runbook.comparison.summary import MAX_NAMES
 from runbook.guidance.outage import may_have_second_cluster
-from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model import check_ids
 from runbook.model.edits import NO_EDITS
 from runbook.model.finding import Finding, Severity
@@ -23,7 +22,7 @@ from runbook.model.generation import OLD_DATA
 from runbook.model.observations import find_loss_finding
 from runbook.model.plan import NewerCopy
 from runbook.model.repair_order import nodes_discarding_writes
-from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
+from runbook.model.run_status import ENDED_STATES, UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.stakes import Stakes
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect

@@ -17,8 +17,8 @@ from runbook.guidance import approved_plan, run_commands
 from runbook.guidance.findings import group_problems, problems_to_read
 from runbook.guidance.outage import describe_controller_stop, last_answer_time
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
-from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model.plan import Plan
+from runbook.model.run_status import ENDED_STATES
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import procedure_of_run

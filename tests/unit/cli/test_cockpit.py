@@ -75,7 +75,7 @@ def start_moving_run(responder: FakeDriver) -> ExitStack:
 def test_status_follows_a_moving_run(responder: FakeDriver) -> None:
     with start_moving_run(responder) as engine:
         responder.runbook("status", "--exit-code", code=5)
-        responder.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=lambda _: engine.close()))
+        responder.patch.setattr("runbook.operate.status_reading.time", SimpleNamespace(sleep=lambda _: engine.close()))
         typed = responder.runbook("status", "--follow", "--exit-code", "--output", "json")
     assert [json.loads(line)["state"] for line in typed.stdout.splitlines()] == ["outage", "complete"]
 
@@ -97,7 +97,7 @@ def test_a_followed_status_does_not_repeat_itself(responder: FakeDriver, output:
 
     with ExitStack() as engine:
         engine.enter_context(run.locked())
-        responder.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=go_on))
+        responder.patch.setattr("runbook.operate.status_reading.time", SimpleNamespace(sleep=go_on))
         shown = responder.runbook("status", "--follow", "--output", output).stdout
     if output == "json":
         assert len(shown.splitlines()) == 4

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import UsageError
-from runbook.guidance.plan_handle import is_same_operation
 from runbook.model.plan import Plan
 from runbook.operate.adopt.file_logins import text_with_logins
+from runbook.operate.selection.plan_handle import is_same_operation
 from runbook.planfile import load as planfile
 from tests.support.driver.fake import PLAN
 

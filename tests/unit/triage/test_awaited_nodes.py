@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.guidance.run_selection import LocalRun
+from runbook.operate.selection.run_selection import LocalRun
 from runbook.procedures.replay import replay
 from runbook.runs.directory import Run
 from runbook.survey.cause import Cure

@@ -10,8 +10,8 @@ import pytest
 from runbook.base import invocation
 from runbook.base.errors import UsageError
 from runbook.discovery import failed_logins
-from runbook.guidance import run_selection
 from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.operate.selection import run_selection
 from runbook.survey.cause import Cure
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import Advice, MemberDataState

@@ -8,10 +8,11 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep, RunbookError, UsageError
 from runbook.base.text import format_timestamp
-from runbook.guidance import run_commands, run_selection
-from runbook.guidance.run_selection import LocalRun
+from runbook.guidance import run_commands
 from runbook.model.plan import Plan
 from runbook.model.run_status import RunStatus
+from runbook.operate.selection import run_selection
+from runbook.operate.selection.run_selection import LocalRun
 from runbook.planfile import load as planfile
 from runbook.runs.directory import Run
 

@@ -16,21 +16,19 @@ from runbook.base.errors import NextStep, RepeatCommand, RunbookError, UsageErro
 from runbook.base.pasting import format_command
 from runbook.base.state_directory import state_path, usual_state_path
 from runbook.base.text import columns, format_timestamp, visible
-from runbook.guidance import plan_handle, run_commands
+from runbook.guidance import run_commands
 from runbook.guidance.approved_plan import try_load_plan
+from runbook.guidance.explanation import describe_unreadable
 from runbook.model.host_lock import plan_name_in
 from runbook.model.plan import Plan
-from runbook.model.run_status import RunStatus
+from runbook.model.run_status import ENDED_STATES
+from runbook.operate.selection import plan_handle
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
 from runbook.runs.directory import Run
 from runbook.runs.journal import ends_with_closing
 from runbook.runs.local_checks import local_plan_files
 from runbook.runs.run_history import RunHistory
-
-ENDED_STATES = (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
-"""States in which nothing is left to resume, and a rollback is a separate decision."""
-
 
 _FULL_RUN_ID = re.compile(r".+-\d{8}t\d{6}z-[0-9a-f]{4}")
 """A complete run ID."""
@@ -99,11 +97,6 @@ def _load_local_run(run: Run) -> LocalRun:
         return LocalRun(run, replay_run(run))
     except RunbookError as error:
         return LocalRun(run, None, error.reference)
-
-
-def describe_unreadable(reference: str) -> str:
-    """Return what stands for the state of a run whose journal gives the error with this reference."""
-    return "of a later release" if reference == "other-version" else "journal damaged"
 
 
 def select_run(name: str | None, verb: str) -> Run:

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from runbook.base.errors import NextStep
-from runbook.guidance import run_selection
 from runbook.guidance.approved_plan import try_load_plan
-from runbook.guidance.run_selection import LocalRun
+from runbook.operate.selection import run_selection
+from runbook.operate.selection.run_selection import LocalRun
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import EngineProcess, Run, all_runs
 from runbook.runs.run_history import RunHistory

@@ -1,0 +1,1 @@
+"""Choose the run that a command means, from the journals on this machine."""
