@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Sequence
 
 from runbook.base.errors import NextStep
@@ -11,6 +12,7 @@ from runbook.base.text import listed
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.cluster import admission
 from runbook.cluster.admission import REENABLE_ADVICE
+from runbook.comparison.count import LossCount
 from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
 from runbook.guidance.lost_plan import plan_arguments, quoted_plan_path
 from runbook.guidance.outage import may_have_second_cluster
@@ -421,3 +423,8 @@ def suspend_webhook_advice(history: RunHistory) -> list[NextStep]:
             )
         ]
     return [NextStep(command, note) for command in dict.fromkeys(commands)]
+
+
+def listing_command(count: LossCount) -> str | None:
+    """Return the command that names every object; None if this machine has no list, as after `adopt`."""
+    return format_command(t"cat {count.listing_path}") if os.path.isfile(count.listing_path) else None

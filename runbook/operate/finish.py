@@ -9,17 +9,18 @@ from dataclasses import dataclass
 from runbook.base.errors import RunbookError, UsageError
 from runbook.base.layout import Screen
 from runbook.base.text import listed, visible
-from runbook.guidance import explanation, only_copies, own_steps, preconditions
+from runbook.guidance import explanation, own_steps
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.model.events import Event
 from runbook.model.kept_files import KeepReason, Verdict, explain
 from runbook.model.plan import Plan
 from runbook.model.run_status import RunStatus
+from runbook.operate import preconditions
 from runbook.operate.consent.prompt import name_cluster_and_run
 from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
 from runbook.operate.session import Session, open_engine
-from runbook.operate.wrap_up import discarding, replaced_run
+from runbook.operate.wrap_up import discarding, only_copies, replaced_run
 from runbook.operate.wrap_up.ended_elsewhere import close_if_ended_elsewhere
 from runbook.procedures.registry import extension_of
 from runbook.procedures.replay import replay

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from runbook.guidance.preconditions import NoWork
+from runbook.operate.preconditions import NoWork
 from runbook.runs.run_history import RunHistory
 
 

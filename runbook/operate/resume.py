@@ -11,13 +11,13 @@ from pathlib import Path
 from runbook.base import terminal
 from runbook.base.errors import RepeatCommand, RunbookError
 from runbook.base.text import listed
-from runbook.guidance import preconditions
 from runbook.guidance.approved_plan import apply_settings_file, load_plan_and_inputs, save_settings, try_load_plan
 from runbook.guidance.ignored_checks import OPTION, require_ignorable
 from runbook.model.events import Event
 from runbook.model.own_step import SKIPPED_STEPS
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
+from runbook.operate import preconditions
 from runbook.operate.consent.assessment import ask_before_continuing
 from runbook.operate.consent.prompt import Consent
 from runbook.operate.nodes import changed_manifests

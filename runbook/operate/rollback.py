@@ -14,7 +14,7 @@ from runbook.base.untrusted import short_repr
 from runbook.checks.preflight import cluster_api
 from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.engine.engine import Engine
-from runbook.guidance import own_steps, preconditions
+from runbook.guidance import own_steps
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.guidance.ignored_checks import OPTION, require_ignorable
 from runbook.model.events import Event
@@ -22,6 +22,7 @@ from runbook.model.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.model.transport import Hosts
+from runbook.operate import preconditions
 from runbook.operate.consent.assessment import ask_before_continuing, connect_and_assess
 from runbook.operate.consent.discarded_writes import assess_rollback
 from runbook.operate.consent.prompt import Assessment, Consent, name_cluster_and_run

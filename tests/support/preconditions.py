@@ -1,6 +1,6 @@
 """A command's preconditions, in the order in which the command asks them. Each returns why there is nothing to do."""
 
-from runbook.guidance import preconditions
+from runbook.operate import preconditions
 
 
 def check_resume(history, run_id):

@@ -53,15 +53,15 @@ rules:
     new machines: {because: They have no CA yet and get the CAs of the backup.}
 
   Data is removed only on evidence about that very copy:
-    named source: {test: guidance/test_only_copies.py::test_the_old_data_of_a_restore}
-    chosen source: {test: guidance/test_only_copies.py::test_the_old_data_of_a_restore}
+    named source: {test: operate/test_only_copies.py::test_the_old_data_of_a_restore}
+    chosen source: {test: operate/test_only_copies.py::test_the_old_data_of_a_restore}
     absent node that returns: {test: operate/test_kept_files.py::test_a_member_that_returns_is_counted}
     second restore:
       test: operate/test_kept_files.py::test_a_run_that_a_second_restore_has_replaced_is_closed_without_accept
-    late rollback: {test: guidance/test_only_copies.py::test_the_data_of_a_late_rollback}
+    late rollback: {test: operate/test_only_copies.py::test_the_data_of_a_late_rollback}
     to restored:
-      test: guidance/test_only_copies.py::test_a_return_to_the_restored_data_keeps_the_disk_that_it_has_passed_over
-    new machines: {test: guidance/test_only_copies.py::test_the_data_that_a_rollback_has_taken_from_new_machines}
+      test: operate/test_only_copies.py::test_a_return_to_the_restored_data_keeps_the_disk_that_it_has_passed_over
+    new machines: {test: operate/test_only_copies.py::test_the_data_that_a_rollback_has_taken_from_new_machines}
 
   A database that only etcd has open is saved before etcd is stopped:
     named source:

@@ -13,7 +13,7 @@ from runbook.base.plain_data import to_plain
 from runbook.base.text import group_hosts_by_message, listed, printable
 from runbook.engine.probing import ask_once, ask_until
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import next_steps, only_copies, run_commands
+from runbook.guidance import next_steps, run_commands
 from runbook.model.events import Event
 from runbook.model.kept_files import REMOVE_EVERYTHING, KeepReason, KeptPath, Verdict
 from runbook.model.plan import Node
@@ -23,6 +23,7 @@ from runbook.model.step import Action, Command, Effect, Result, Scope, Target
 from runbook.model.transport import CLAIM_NOT_RECORDED
 from runbook.model.trouble import HostFailureCause
 from runbook.operate.nodes import changed_manifests, workers
+from runbook.operate.wrap_up import only_copies
 from runbook.operate.wrap_up.replaced_run import find_successor
 from runbook.runs.before_the_run import had_no_data
 from runbook.runs.entries import HostCommand

@@ -21,9 +21,9 @@ from runbook.comparison.amount import Counted
 from runbook.comparison.hazards import names_hazard
 from runbook.guidance import explanation, outdated_plans, own_steps
 from runbook.guidance.findings import ROLLBACK_CHECK_IDS
-from runbook.guidance.only_copies import listing_command
 from runbook.guidance.outage import describe_last_seen
 from runbook.guidance.repair_outcome import leaves_cluster_down
+from runbook.guidance.run_commands import listing_command
 from runbook.model import check_ids
 from runbook.model.finding import (
     ADVICE_FOR_LATER,

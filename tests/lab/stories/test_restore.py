@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.guidance.preconditions import NoWork
+from runbook.operate.preconditions import NoWork
 from tests.lab.stories.cluster import list_ready_api_servers, read_from_api, read_from_etcd, read_member_ids, write_note
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP

@@ -11,12 +11,12 @@ from typing import Any
 
 import pytest
 
-from runbook.guidance import only_copies
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim, RunHosts
 from runbook.operate.snapshots import approved_data
+from runbook.operate.wrap_up import only_copies
 from runbook.planfile import load as planfile
 from runbook.runs.directory import Run, all_runs
 from tests.support.driver.base import Driver, TypedCommand

@@ -14,7 +14,7 @@ from runbook.base.errors import RunbookError
 from runbook.comparison.protection.transactions import PackedEdits
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
-from runbook.guidance import host_facts, only_copies
+from runbook.guidance import host_facts
 from runbook.guidance.engine_advice import EngineAdvice
 from runbook.model.edits import NO_EDITS, PROTECTS
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, GenerationOptions, generation_tag
@@ -27,6 +27,7 @@ from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.nodes.absent_hosts import declare_absent
 from runbook.operate.operation import EtcdOperation, ResponderChoices
 from runbook.operate.own_steps.step_options import NO_OPTIONS
+from runbook.operate.wrap_up import only_copies
 from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.procedures.registry import procedure_of_run
 from runbook.procedures.replay import replay

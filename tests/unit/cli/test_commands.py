@@ -15,12 +15,13 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import LABELS
-from runbook.guidance import explanation, foreign_lock, host_facts, next_steps, preconditions, run_commands
+from runbook.guidance import explanation, foreign_lock, host_facts, next_steps, run_commands
 from runbook.model.check_ids import LOCAL_FILES_TITLE
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_fault import MAKE_ROOM
 from runbook.model.step import RunInputs
 from runbook.model.transport import HOST_LOCK_PATH
+from runbook.operate import preconditions
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
 from runbook.runs.signing import INTEGRITY_FIELDS, SigningKey

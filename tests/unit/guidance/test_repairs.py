@@ -5,10 +5,11 @@ from __future__ import annotations
 import pytest
 
 from runbook.base.errors import UsageError
-from runbook.guidance import explanation, preconditions, repairs, run_commands
+from runbook.guidance import explanation, repairs, run_commands
 from runbook.guidance.repair_outcome import STILL_DOWN
 from runbook.model.finding import CLUSTER_DOWN
 from runbook.model.repairs import Renew
+from runbook.operate import preconditions
 from runbook.procedures.registry import procedure_for_plan
 from runbook.procedures.replay import replay
 from tests.support.journal_lines import line, step

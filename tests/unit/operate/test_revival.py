@@ -10,13 +10,13 @@ import pytest
 from runbook.checks.verify.restored_data import ServesRestoredData
 from runbook.checks.verify.second_cluster import NoSecondCluster
 from runbook.engine.executor import Executor
-from runbook.guidance import only_copies
 from runbook.guidance.explanation import OLD_DATA_IS_BACK
 from runbook.guidance.next_steps import SILENT_NOW_TEXT
 from runbook.hosts.remote_command import REBOOTED_MESSAGE
 from runbook.model.states import answer_for_failure
 from runbook.model.step import Result
 from runbook.operate.consent import revival
+from runbook.operate.wrap_up import only_copies
 from runbook.procedures.replay import replay, replay_run
 from runbook.view.report.aftercare import list_verified
 from tests.support.driver.fake import FakeDriver

@@ -2,10 +2,10 @@
 
 import pytest
 
-from runbook.guidance import only_copies
 from runbook.model import check_ids
 from runbook.model.kept_files import Evidence, KeepReason
 from runbook.model.stakes import Loss, ServiceLevel, Stakes
+from runbook.operate.wrap_up import only_copies
 from runbook.procedures.replay import replay
 from tests.support.journal_lines import HEADER, line, step
 

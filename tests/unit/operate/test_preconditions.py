@@ -15,7 +15,8 @@ import pytest
 
 from runbook import __version__
 from runbook.base.errors import UsageError
-from runbook.guidance import preconditions, run_commands
+from runbook.guidance import run_commands
+from runbook.operate import preconditions
 from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.runs import program_source
 from runbook.runs.run_history import RunHistory

@@ -6,12 +6,11 @@ one stays on its host, also one of which the journal knows nothing.
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator, Mapping, Sequence
 
-from runbook.base.pasting import format_command
 from runbook.comparison.amount import Counted, objects_found
 from runbook.comparison.count import LossCount
+from runbook.guidance.run_commands import listing_command
 from runbook.model import check_ids
 from runbook.model.generation import generation_tag
 from runbook.model.hidden_directories import HiddenDirectory, repair_tag
@@ -200,8 +199,3 @@ def describe_lost_objects(history: RunHistory) -> list[str]:
     if command := listing_command(count):
         sentences.append(f"For their names, type: {command}")
     return sentences
-
-
-def listing_command(count: LossCount) -> str | None:
-    """Return the command that names every object; None if this machine has no list, as after `adopt`."""
-    return format_command(t"cat {count.listing_path}") if os.path.isfile(count.listing_path) else None
