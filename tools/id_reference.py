@@ -12,12 +12,12 @@ from typing import Any
 import runbook
 from runbook.base.errors import Halted, NotFound, Refused, RunbookError, TerminalClosed, UsageError
 from runbook.base.references import references as errors
-from runbook.guidance.approved_plan import PlanMissing
 from runbook.model import trouble, webhook
 from runbook.model.check import UNVERIFIED_RESULT, Check
 from runbook.model.check_ids import LOCAL_FILES
 from runbook.model.finding import Severity, reference_of_check
 from runbook.operate.adopt.journal_choice import HostsContradict
+from runbook.runs.approved_plan import PlanMissing
 from runbook.runs.journal import JournalDamaged
 from runbook.sources.foreign.unpacking import BadArchive, NoSnapshot
 from runbook.supervisors.kubeadm.reverting import rules as reverting

@@ -17,10 +17,10 @@ from runbook.base.text import as_json, visible
 from runbook.cli.colour import colourise
 from runbook.cli.log_options import is_verbose
 from runbook.guidance import explanation, next_steps, outage, run_commands
-from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.repair_outcome import STILL_DOWN, leaves_cluster_down
 from runbook.operate.outcome import NothingToDo, Outcome
 from runbook.runs import crash_log
+from runbook.runs.approved_plan import try_load_plan
 from runbook.runs.directory import Run, state_dir
 from runbook.view.progress.json_lines import JsonView, ResultFields
 from runbook.view.progress.listener import ProgressView, describe_dropped, make_dropped_event

@@ -11,9 +11,9 @@ from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.cli.options import RUN
 from runbook.cli.result import show
-from runbook.guidance import approved_plan
 from runbook.operate.selection import run_selection
 from runbook.procedures.replay import replay
+from runbook.runs import approved_plan
 from runbook.view.report import document as report_view
 from runbook.view.report import terminal
 lazy from runbook.view.report import html

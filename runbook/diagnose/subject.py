@@ -10,7 +10,6 @@ from pathlib import Path
 from runbook.base.errors import RunbookError
 from runbook.base.files import decode_text
 from runbook.base.text import listed
-from runbook.guidance import approved_plan
 from runbook.model.host_lock import plan_name_in
 from runbook.model.plan import Node, Plan, RunsAs, Worker
 from runbook.model.services import API_SERVER, ETCD, STATIC_POD, SYSTEMD
@@ -19,6 +18,7 @@ from runbook.operate.selection import run_selection
 from runbook.operate.selection.plan_handle import is_plan_file
 from runbook.planfile import load as planfile
 from runbook.procedures.replay import replay_run
+from runbook.runs import approved_plan
 from runbook.runs import directory as runs
 from runbook.runs.run_history import RunHistory
 from runbook.survey.facts import Facts

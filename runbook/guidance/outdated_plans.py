@@ -14,7 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from runbook.base.files import decode_text, read_regular_file, replace_file
+from runbook.base.files import decode_text, read_regular_file
 from runbook.base.pasting import format_command
 from runbook.base.state_directory import state_path
 from runbook.base.text import listed, printable
@@ -55,19 +55,11 @@ class TeamPlan:
         return state_path() / "runs" / run_id / f"{self.file.stem}-{digest}{self.file.suffix}"
 
 
-def write_updated_copies(history: RunHistory, plan: Plan) -> None:
-    """Write the copies that :func:`list_tasks` offers. If that fails, the task says what to edit instead."""
-    for team_plan in _find_team_plans(history, plan):
-        if team_plan.is_outdated:
-            with contextlib.suppress(OSError):
-                replace_file(team_plan.copy_path(history.run_id), team_plan.updated_text.encode(), None)
-
-
 def list_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, str]]:
     """Yield the tasks that make the backups work again, and that end with a new snapshot."""
     if not (plan and _has_changed_hosts(history, plan)):
         return
-    team_plans = _find_team_plans(history, plan)
+    team_plans = find_team_plans(history, plan)
     outdated = [team_plan for team_plan in team_plans if team_plan.is_outdated]
     if not (outdated or plan.fresh_hosts or plan.readdress):  # a member may have come back where the plans expect it
         return
@@ -123,7 +115,7 @@ def _list_removed(plan: Plan) -> set[str]:
     return removed - {node.name for node in _list_arrived(plan)}
 
 
-def _find_team_plans(history: RunHistory, plan: Plan) -> list[TeamPlan]:
+def find_team_plans(history: RunHistory, plan: Plan) -> list[TeamPlan]:
     """Look beside the run's plan, beside the plan from which that was written, and in the current directory."""
     if not _has_changed_hosts(history, plan):
         return []

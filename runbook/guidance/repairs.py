@@ -9,7 +9,6 @@ from runbook.base.errors import NextStep
 from runbook.base.pasting import format_command
 from runbook.base.text import format_timestamp, listed
 from runbook.guidance import host_facts
-from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.repair_outcome import STILL_DOWN, last_verification, leaves_cluster_down
 from runbook.model import check_ids, command_lines, repair_order
 from runbook.model.finding import NOT_BACK
@@ -20,6 +19,7 @@ from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Scope, Step
 from runbook.procedures.registry import procedure_of_run
 from runbook.runs import before_the_run
+from runbook.runs.approved_plan import try_load_plan
 from runbook.runs.directory import Run, state_dir
 from runbook.runs.entries import StepChange
 from runbook.runs.run_history import RunHistory

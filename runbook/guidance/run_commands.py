@@ -14,7 +14,6 @@ from runbook.cluster import admission
 from runbook.cluster.admission import REENABLE_ADVICE
 from runbook.comparison.count import LossCount
 from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
-from runbook.guidance.lost_plan import plan_arguments, quoted_plan_path
 from runbook.guidance.outage import may_have_second_cluster
 from runbook.model import check_ids
 from runbook.model.command_lines import accept_arguments
@@ -27,6 +26,7 @@ from runbook.model.step import Effect
 from runbook.runs import journalled_stakes, migrations
 from runbook.runs.before_the_run import had_no_data, has_no_way_back, hosts_with_damaged_data, was_salvaged
 from runbook.runs.local_checks import local_plan_files
+from runbook.runs.lost_plan import plan_arguments, quoted_plan_path
 from runbook.runs.run_history import RunHistory
 
 

@@ -10,7 +10,6 @@ from runbook.base.errors import RunbookError, UsageError
 from runbook.base.layout import Screen
 from runbook.base.text import listed, visible
 from runbook.guidance import explanation, own_steps
-from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.model.events import Event
 from runbook.model.kept_files import KeepReason, Verdict, explain
 from runbook.model.plan import Plan
@@ -25,6 +24,7 @@ from runbook.operate.wrap_up.ended_elsewhere import close_if_ended_elsewhere
 from runbook.procedures.registry import extension_of
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
+from runbook.runs.approved_plan import load_plan_and_inputs
 from runbook.runs.before_the_run import had_no_data, has_no_way_back
 from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory

@@ -17,12 +17,12 @@ from runbook import __version__
 from runbook.base import formats
 from runbook.base.errors import NextStep, UsageError, with_typed_options
 from runbook.guidance import next_steps, repairs, run_commands
-from runbook.guidance.lost_plan import plan_arguments
 from runbook.model.absent_nodes import require_all_fresh_hosts
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.run_status import ROLLBACK_STATUSES, UNFINISHED_ROLLBACK, RunStatus
 from runbook.runs import migrations, program_source
 from runbook.runs.entries import EngineStart
+from runbook.runs.lost_plan import plan_arguments
 from runbook.runs.run_history import RunHistory
 
 OLDEST_RESUMABLE_RELEASE = (0, 2, 0)

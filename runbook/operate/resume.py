@@ -11,7 +11,6 @@ from pathlib import Path
 from runbook.base import terminal
 from runbook.base.errors import RepeatCommand, RunbookError
 from runbook.base.text import listed
-from runbook.guidance.approved_plan import apply_settings_file, load_plan_and_inputs, save_settings, try_load_plan
 from runbook.guidance.ignored_checks import OPTION, require_ignorable
 from runbook.model.events import Event
 from runbook.model.own_step import SKIPPED_STEPS
@@ -29,12 +28,14 @@ from runbook.operate.own_steps.step_options import (
     require_step_edits_allowed,
     resolve_skipped_steps,
 )
+from runbook.operate.saved_settings import apply_settings_file, save_settings
 from runbook.operate.session import Session, open_engine
 from runbook.operate.snapshots.run_supply import SnapshotSupply
 from runbook.procedures.registry import extension_of, procedure_of_run
 from runbook.procedures.replay import replay, replay_run
 from runbook.runs import directory as runs
 from runbook.runs import local_checks
+from runbook.runs.approved_plan import load_plan_and_inputs, try_load_plan
 from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory
 from runbook.view.progress.listener import ProgressView

@@ -15,7 +15,6 @@ from runbook.checks.preflight import cluster_api
 from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.engine.engine import Engine
 from runbook.guidance import own_steps
-from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.guidance.ignored_checks import OPTION, require_ignorable
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
@@ -35,6 +34,7 @@ from runbook.operate.wrap_up import replaced_run
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
 from runbook.runs import local_checks
+from runbook.runs.approved_plan import load_plan_and_inputs
 from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory
 from runbook.stores.copying import shared_copy

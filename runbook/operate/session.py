@@ -18,7 +18,7 @@ from runbook.base.redaction import redact
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
 from runbook.engine.interruption import record_interruption
-from runbook.guidance import findings, next_steps, outdated_plans
+from runbook.guidance import findings, next_steps
 from runbook.guidance.engine_advice import EngineAdvice
 from runbook.guidance.past_checks import add_ways_past_checks
 from runbook.guidance.run_commands import new_run_advice
@@ -39,6 +39,7 @@ from runbook.operate.run_header import describe_this_build
 from runbook.operate.snapshots import point_in_time_copy
 from runbook.operate.snapshots.run_supply import SnapshotSupply
 from runbook.operate.wrap_up import regrow_plan
+from runbook.operate.wrap_up.updated_plans import write_updated_copies
 from runbook.planfile import load as planfile
 from runbook.procedures.registry import extension_of, procedure_of_run
 from runbook.procedures.replay import replay
@@ -148,7 +149,7 @@ def _report_session(session: Session, procedure: Procedure, progress: ProgressVi
             extension_of(plan).record_outcome(plan, history)
         point_in_time_copy.release_if_unneeded(history)
         regrow_plan.write_rejoin_plan(run, history, plan)
-        outdated_plans.write_updated_copies(history, plan)
+        write_updated_copies(history, plan)
         if failure and session.command == "rollback":  # the journal has its options only once it has chosen the data
             failure.next = tuple(step.with_typed_options() for step in failure.next)
         if isinstance(failure, Refused | Halted):

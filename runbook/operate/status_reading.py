@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from runbook.base.errors import NextStep
-from runbook.guidance.approved_plan import try_load_plan
 from runbook.operate.selection import run_selection
 from runbook.operate.selection.run_selection import LocalRun
 from runbook.procedures.replay import replay_run
+from runbook.runs.approved_plan import try_load_plan
 from runbook.runs.directory import EngineProcess, Run, all_runs
 from runbook.runs.run_history import RunHistory
 from runbook.view import status

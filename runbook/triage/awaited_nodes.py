@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from runbook.base.errors import NextStep
-from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.run_commands import catch_up_command
 from runbook.model.plan import Node
 from runbook.operate.selection.run_selection import list_runs_if_any
+from runbook.runs.approved_plan import try_load_plan
 from runbook.runs.run_history import RunHistory
 from runbook.survey.cause import Cure
 from runbook.triage.situation import Situation

@@ -9,7 +9,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.errors import HostLocked, RunbookError
-from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.foreign_lock import host_locked_error
 from runbook.hosts.connecting import host_connector
 from runbook.model.host_lock import foreign_lock_reason, plan_name_in
@@ -20,6 +19,7 @@ from runbook.operate.adopt import plan_runs
 from runbook.operate.adopt.plan_runs import RunListing, RunOnHosts
 from runbook.operate.selection import plan_handle, run_selection
 from runbook.operate.selection.run_selection import LocalRun
+from runbook.runs.approved_plan import try_load_plan
 
 
 @dataclass(frozen=True)

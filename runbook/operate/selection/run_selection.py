@@ -17,7 +17,6 @@ from runbook.base.pasting import format_command
 from runbook.base.state_directory import state_path, usual_state_path
 from runbook.base.text import columns, format_timestamp, visible
 from runbook.guidance import run_commands
-from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.explanation import describe_unreadable
 from runbook.model.host_lock import plan_name_in
 from runbook.model.plan import Plan
@@ -25,6 +24,7 @@ from runbook.model.run_status import ENDED_STATES
 from runbook.operate.selection import plan_handle
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
+from runbook.runs.approved_plan import try_load_plan
 from runbook.runs.directory import Run
 from runbook.runs.journal import ends_with_closing
 from runbook.runs.local_checks import local_plan_files

@@ -6,13 +6,13 @@ import contextlib
 
 from runbook.base.errors import RunbookError
 from runbook.engine.probing import ask_once
-from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.model.events import Event
 from runbook.model.states import answers_other_than_yes
 from runbook.model.step import Target
 from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.procedures.registry import procedure_of_run
+from runbook.runs.approved_plan import load_plan_and_inputs
 from runbook.runs.directory import Run
 from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory

@@ -13,7 +13,7 @@ from runbook.base.errors import RunbookError
 from runbook.base.pasting import Prose
 from runbook.base.text import duration, format_timestamp, listed, printable
 from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.guidance import approved_plan, run_commands
+from runbook.guidance import run_commands
 from runbook.guidance.findings import group_problems, problems_to_read
 from runbook.guidance.outage import describe_controller_stop, last_answer_time
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
@@ -23,6 +23,7 @@ from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import procedure_of_run
 from runbook.procedures.replay import replay_run
+from runbook.runs import approved_plan
 from runbook.runs.directory import EngineProcess, Run
 from runbook.runs.own_steps import OwnStepRecord
 from runbook.runs.run_history import RunHistory

@@ -9,6 +9,7 @@ import pytest
 from runbook.base.state_directory import state_path
 from runbook.guidance import outdated_plans
 from runbook.model.run_status import RunStatus
+from runbook.operate.wrap_up.updated_plans import write_updated_copies
 from runbook.planfile import load as planfile
 from runbook.runs.run_history import RunHistory
 from tests.support import repair_plans
@@ -26,7 +27,7 @@ def team(tmp_path, monkeypatch):
 
 def complete(plan, status=RunStatus.COMPLETE):
     history = RunHistory({}, run_id="run", status=status)
-    outdated_plans.write_updated_copies(history, plan)
+    write_updated_copies(history, plan)
     return list(outdated_plans.list_tasks(history, plan))
 
 

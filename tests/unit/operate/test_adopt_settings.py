@@ -15,7 +15,6 @@ import yaml
 
 from runbook.base.errors import UsageError
 from runbook.checks.verify.workloads import HeldBack, OwnChecks
-from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.model.check import plan_hosts
 from runbook.model.plan import Plan, Ssh
 from runbook.operate.adopt import takeover
@@ -24,6 +23,7 @@ from runbook.planfile import load as planfile
 from runbook.planfile.pinned import pinned_differences
 from runbook.procedures.replay import replay_run
 from runbook.runs import local_checks
+from runbook.runs.approved_plan import load_plan_and_inputs
 from runbook.runs.journal import Journal
 from runbook.runs.replicas import JOURNAL_FILE
 from tests.support.adoption import HOSTS, RUN, AdoptionScene, journal_up_to, place
@@ -176,7 +176,7 @@ def test_adopted_local_checks_run_once_their_digest_is_approved(place: AdoptionS
 
 def test_the_runs_own_copy_of_the_plan_is_no_approval(place: AdoptionScene, tmp_path: Path) -> None:
     """That copy came from a host."""
-    from runbook.guidance.approved_plan import apply_settings_file, save_settings
+    from runbook.operate.saved_settings import apply_settings_file, save_settings
 
     begun(place, PLAN + CHECKS)
     run = place.adopt().run

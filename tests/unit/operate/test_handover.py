@@ -8,7 +8,6 @@ from unittest import mock
 
 import pytest
 
-from runbook.guidance.approved_plan import try_load_plan
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_lock import LockHolder
 from runbook.model.step import Step
@@ -16,6 +15,7 @@ from runbook.model.transport import Claim
 from runbook.operate.own_steps.step_runner import OwnStepRunner
 from runbook.operate.selection.run_selection import list_other_open_runs
 from runbook.procedures.replay import replay_run
+from runbook.runs.approved_plan import try_load_plan
 from runbook.runs.directory import Run, all_runs
 from tests.support.colleagues import FILE, Colleagues
 from tests.support.own_steps_team import POINTS, SNAPSHOT, pause, step

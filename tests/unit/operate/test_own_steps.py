@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.host_facts import APART_FROM_OWN_STEPS
 from runbook.model.finding import Finding, Severity
 from runbook.operate import rollback
@@ -19,6 +18,7 @@ from runbook.operate.consent.prompt import Consent
 from runbook.procedures.etcd.steps.protect import with_edit_steps
 from runbook.procedures.registry import RESTORE, procedure_for_plan, procedure_of_run
 from runbook.procedures.replay import replay_run
+from runbook.runs.approved_plan import try_load_plan
 from runbook.runs.directory import all_runs
 from runbook.view.notify.events import EventDetector
 from runbook.view.progress.layout import build_table

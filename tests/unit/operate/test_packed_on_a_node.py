@@ -8,12 +8,13 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.guidance import approved_plan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Result
 from runbook.operate import run_header
+from runbook.operate.saved_settings import apply_settings_file
 from runbook.operate.snapshots import run_supply, snapshot_supply, store_selection
 from runbook.planfile.pinned import pinned_differences
+from runbook.runs import approved_plan
 from runbook.runs.run_history import RunHistory
 from runbook.stores.files import LocalStore
 from tests.support.foreign_backups import GOOD, SHA256, plan_of
@@ -56,7 +57,7 @@ def test_a_packed_snapshot_is_unpacked_for_the_run_and_again_for_its_resume(plan
     header |= {"plan_base": str(tmp_path), "plan_sha256": hashlib.sha256(plan.text).hexdigest()}
     history = RunHistory(effects={}, header=header | {"snapshot_sha256": SHA256})
     resumed, _ = approved_plan.load_plan_and_inputs(SimpleNamespace(id="r", plan_path=file), history)
-    for one in (resumed, approved_plan.apply_settings_file(resumed, file, history)):
+    for one in (resumed, apply_settings_file(resumed, file, history)):
         with run_supply.SnapshotSupply(history, SHA256) as supply:
             assert supply.fetch(one).snapshot.path.read_bytes() == GOOD
 

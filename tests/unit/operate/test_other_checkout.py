@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import UsageError
-from runbook.guidance.approved_plan import apply_settings_file
+from runbook.operate.saved_settings import apply_settings_file
 from runbook.planfile import load as planfile
 from runbook.procedures.replay import replay
 from tests.support.driver.fake import PLAN

@@ -10,22 +10,20 @@ from pathlib import Path
 
 from runbook.base import formats
 from runbook.base.errors import Halted, NextStep, RunbookError, UsageError
-from runbook.base.files import read_regular_file, replace_file
+from runbook.base.files import read_regular_file
 from runbook.base.pasting import format_command
 from runbook.cluster import tools
-from runbook.guidance import lost_plan
 from runbook.model.events import Event
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import RunInputs
 from runbook.planfile import load as planfile
-from runbook.planfile import snapshot_option
 from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.sources import route_node_file_through_store
 from runbook.runs import directory as runs
-from runbook.runs import local_checks
+from runbook.runs import local_checks, lost_plan
 from runbook.runs.grown_bump import with_grown_bump
-from runbook.runs.journal import Journal, damage_error
-from runbook.runs.run_history import EXCLUDED_NODES_FIELD, SNAPSHOT_GIVEN, STORE_SNAPSHOT_URL_FIELD, RunHistory
+from runbook.runs.journal import damage_error
+from runbook.runs.run_history import EXCLUDED_NODES_FIELD, STORE_SNAPSHOT_URL_FIELD, RunHistory
 
 
 class PlanMissing(Halted):
@@ -75,7 +73,7 @@ def load_plan_and_inputs(
     sha256 = _require_header_field(run, header, "snapshot_sha256") or ("" if plan.repair else RunInputs.sha256)
     inputs = RunInputs(run.id, sha256, runs.user_at_machine(), absent=tuple(header.get(EXCLUDED_NODES_FIELD, ())))
     inputs = replace(inputs, records_nodes=header.get("records_nodes") is True).ignoring(history.ignored_checks)
-    plan = local_checks.without_secret_posts(_with_journalled_source(plan, history), history)
+    plan = local_checks.without_secret_posts(with_journalled_source(plan, history), history)
     return plan, tools.as_journalled(inputs, header)
 
 
@@ -92,10 +90,10 @@ def _with_saved_settings(plan: Plan, run: runs.Run, history: RunHistory, load: C
         return plan
     _require_settings_unchanged(run, history)
     settings_plan = with_grown_bump(load(run.settings_path, base=Path(history.settings_base)), history)
-    return _with_settings(plan, settings_plan)
+    return with_settings(plan, settings_plan)
 
 
-def _with_journalled_source(plan: Plan, history: RunHistory) -> Plan:
+def with_journalled_source(plan: Plan, history: RunHistory) -> Plan:
     """Return the plan with the source that the run has read. Only the journal knows that a node's file was packed."""
     if isinstance(plan, RestorePlan) and plan.snapshot.node and STORE_SNAPSHOT_URL_FIELD in history.header:
         return route_node_file_through_store(plan)
@@ -147,7 +145,7 @@ def _require_header_field(run: runs.Run, header: Mapping[str, object], key: str)
     return str(header[key])
 
 
-def _with_settings(plan: Plan, settings_plan: Plan) -> Plan:
+def with_settings(plan: Plan, settings_plan: Plan) -> Plan:
     """Return the newer plan with the approved text, which the hosts have. Raises UsageError if pinned fields differ."""
     changed_fields = pinned_differences(plan, settings_plan)
     if changed_fields and settings_plan.directory != plan.directory:
@@ -182,40 +180,3 @@ def _with_approved_files(plan: Plan, settings_plan: Plan) -> Plan:
             snapshot = replace(plan.snapshot, identity_file=settings_plan.snapshot.identity_file)
             return replace(settings_plan, snapshot=snapshot)
     return settings_plan
-
-
-def apply_settings_file(plan: Plan, file: Path, history: RunHistory) -> Plan:
-    """For ``resume --plan``: return the plan with the file's settings. Raises UsageError if pinned fields differ."""
-    file_plan = with_grown_bump(_load_settings_file(file, plan, history), history)
-    settings_plan = _with_journalled_source(_with_settings(plan, file_plan), history)
-    if local_checks.digest_still_unapproved(settings_plan, history):
-        return local_checks.withhold_unapproved(settings_plan, history)
-    return settings_plan
-
-
-def _load_settings_file(file: Path, plan: Plan, history: RunHistory) -> Plan:
-    """Load the file of ``resume --plan``. The run's ``--snapshot`` holds for it too."""
-    source = ""
-    if history.header.get(SNAPSHOT_GIVEN):
-        source = (plan.as_restore.snapshot.literal or plan.as_restore.snapshot).source
-    return planfile.load_with_warnings(file, started=True, snapshot=source)[0]
-
-
-def save_settings(
-    run: runs.Run, file: Path, journal: Journal, plan: Plan, history: RunHistory, *, is_step_directory: bool = True
-) -> None:
-    """Save a copy of the file with the run, atomically; journal its SHA-256 and the base of its relative paths.
-
-    ``plan`` is the parsed file. ``is_step_directory``: local steps start beside it from now on.
-    """
-    text = file.read_bytes()
-    if plan.snapshot_option:
-        text = snapshot_option.text_with_source(text, plan.snapshot_option)
-    replace_file(run.settings_path, text)
-    absolute = file.absolute()
-    sha256 = hashlib.sha256(text).hexdigest()
-    withheld = local_checks.digest_still_unapproved(plan, history)
-    fields = {"file": str(absolute), "base": str(plan.directory.absolute()), "sha256": sha256, "withheld": withheld}
-    if history.unapproved_digest and local_checks.vouches_for(plan, history.unapproved_digest):
-        local_checks.record_approval(journal, history.unapproved_digest)
-    journal.append(Event.SETTINGS, {**fields, "is_step_directory": is_step_directory})
