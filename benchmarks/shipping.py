@@ -80,7 +80,7 @@ def fetched(path: Path, lab: str) -> Iterator[bytes]:
 
 def ours(path: Path, url: str, endpoint: str, key: str, name: str, lab: str = "") -> None:
     """In a process of its own, which says what memory it took."""
-    from runbook.stores.objects import ObjectStorage
+    from runbook.stores.buckets import ObjectStorage
     from runbook.stores.sealing import SealedStream
 
     sealed = SealedStream(fetched(path, lab) if lab else pieces(path), [key])

@@ -31,7 +31,7 @@ from runbook.model.backup_plan import Backup
 from runbook.model.login_options import LoginOptions
 from runbook.model.plan import Ssh, StoreLocation
 from runbook.planfile import load as planfile
-from runbook.planfile.formats import check_plan_name
+from runbook.planfile.value_formats import check_plan_name
 from runbook.view.progress import waiting
 
 

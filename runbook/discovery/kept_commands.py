@@ -9,7 +9,7 @@ from runbook.base.redaction import redact
 from runbook.discovery.draft import Draft
 from runbook.model.own_step import WORKERS
 from runbook.model.plan import Plan
-from runbook.planfile.formats import check_line
+from runbook.planfile.value_formats import check_line
 
 BY_HAND = "by hand"
 """The key of a draft's warnings about what it cannot keep."""

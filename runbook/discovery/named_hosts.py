@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from runbook.discovery import inventory, kubeconfig
+from runbook.discovery import ansible_inventory, kubeconfig
 from runbook.hosts import demo_guard, this_machine
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab_of
@@ -37,7 +37,7 @@ def resolve_hosts(
     words = [local_host_argument(), *options.hosts] if options.local else [*options.hosts]
     if options.inventory:
         words += _drop_known(
-            inventory.read_hosts(options.inventory, options.inventory_group, etcd_first=etcd_first), words
+            ansible_inventory.read_hosts(options.inventory, options.inventory_group, etcd_first=etcd_first), words
         )
     if options.kubeconfig:
         enter_lab_of(login.to_ssh().known_hosts_file)

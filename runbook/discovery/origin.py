@@ -23,8 +23,8 @@ from runbook.model.recovery_url import is_salvage, snapshot_part
 from runbook.model.snapshot_url import LATEST, is_store_reference, parse_reference, split_off_unsigned
 from runbook.planfile import load as planfile
 from runbook.planfile.backup import store_as_plan_values
-from runbook.planfile.formats import check_token
 from runbook.planfile.sources import absolute_local_path
+from runbook.planfile.value_formats import check_token
 from runbook.stores import known_location
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import is_part_of

@@ -14,8 +14,8 @@ from runbook.model.plan import ApiServer, Cluster, FreshHosts, NewerCopy, Node, 
 from runbook.model.plan_keys import values_by_key
 from runbook.model.snapshot_url import is_store_reference
 from runbook.model.time_limit import DEFAULT_COMMAND_TIMEOUT, setting_of
-from runbook.planfile.formats import check_line
 from runbook.planfile.schema import RESTORE, editor_comments
+from runbook.planfile.value_formats import check_line
 from runbook.planfile.writer import Commented, format_document, one_line
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate

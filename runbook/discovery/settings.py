@@ -21,7 +21,7 @@ from runbook.discovery.draft import Draft
 from runbook.discovery.surveying import fingerprints_of
 from runbook.model.backup_plan import Backup
 from runbook.model.plan import Cluster
-from runbook.planfile import formats
+from runbook.planfile import value_formats
 from runbook.planfile.load import load_backup
 from runbook.stores import cluster_names
 from runbook.survey.facts import HostFacts
@@ -38,7 +38,7 @@ def choose_owner(draft: Draft, hosts: Sequence[HostFacts]) -> None:
     """Give the restored data to etcd's user, if that is the same on all hosts. Root can use anybody's data."""
     accounts = [host.setup.member.account for host in hosts if host.setup.member]
     wanted = {account.owner if account.is_limited else "keep" for account in accounts}
-    if len(wanted) == 1 and wanted != {"keep"} and not formats.check_owner(accounts[0].owner):
+    if len(wanted) == 1 and wanted != {"keep"} and not value_formats.check_owner(accounts[0].owner):
         draft.owner = accounts[0].owner
         draft.note("owner", f"etcd runs as this user, as its {'unit' if draft.runs_as.etcd_unit else 'manifest'} says")
         return

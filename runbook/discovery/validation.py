@@ -28,8 +28,8 @@ from runbook.model.host_lock import describe_lock_holder
 from runbook.model.network_address import host_of, is_self_url
 from runbook.model.plan import RunsAs
 from runbook.model.services import STATIC_POD, SYSTEMD
-from runbook.planfile.formats import check_plan_name
 from runbook.planfile.locations import check_etcd_url
+from runbook.planfile.value_formats import check_plan_name
 from runbook.survey.discovering import units
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import SnapshotCandidate

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from runbook.discovery.inventory import find_worker
+from runbook.discovery.ansible_inventory import find_worker
 from runbook.hosts.address import Address
 from runbook.hosts.host_argument import parse_targets, with_ssh_config
 from runbook.hosts.known_hosts import read_known_keys

@@ -12,7 +12,7 @@ from runbook.base.files import decode_text
 from runbook.model.cron import longest_gap, parse_cron, shortest_gap
 from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.planfile.writer import format_scalar
-from runbook.view import units
+from runbook.view import installed_units
 from runbook.view.templating import fill
 
 KEYS_DIRECTORY = Path("/etc/runbook/keys")
@@ -34,7 +34,7 @@ def render(drill: Drill, kind: str, program: Path) -> str:
         "deadline": max(1, int(schedule.deadline)),
     }
     if kind == "systemd":
-        return fill(__package__, "units.txt", values | _service_values(drill, program), units.quote)
+        return fill(__package__, "units.txt", values | _service_values(drill, program), installed_units.quote)
     values |= {
         "namespace": schedule.namespace,
         "cron": schedule.cron,
@@ -59,7 +59,7 @@ def _service_values(drill: Drill, program: Path) -> dict[str, object]:
     return {
         "program": program,
         "plan_file": drill.file and drill.file.absolute(),
-        "calendar": units.to_calendar_lines(parse_cron(drill.schedule.cron)),
+        "calendar": installed_units.to_calendar_lines(parse_cron(drill.schedule.cron)),
         # A lab needs root, its own mounts, and sudo on its hosts.
         "user": None if needs_lab else "runbook",
         "yes": None if needs_lab else "yes",

@@ -34,7 +34,7 @@ from runbook.operate.nodes import changed_manifests, workers
 from runbook.operate.own_steps.step_runner import OwnStepRunner
 from runbook.operate.planning.digest import digest_of
 from runbook.operate.snapshots import approved_data, last_copy
-from runbook.operate.snapshots.relay import relay_uploads
+from runbook.operate.snapshots.node_copy import relay_uploads
 from runbook.operate.snapshots.run_supply import SnapshotSupply
 from runbook.operate.wrap_up import removal
 from runbook.operate.wrap_up.loss_count import LossCounter

@@ -30,7 +30,7 @@ from runbook.operate.wrap_up.loss_count import write_salvage_list
 from runbook.procedures.registry import extension_of
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
-from runbook.view.preview import consent as consent_view
+from runbook.view.preview import question as question_view
 from runbook.view.preview import repair as repair_view
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> Seque
     will_run_refuse = not consent.ask and blocking_groups(verdict.findings)
     if not will_run_refuse and (refusal := verdict.build_refusal()):
         raise refusal
-    summary = partial(consent_view.render, plan, inputs, verdict.findings, at_stake, verdict.upload_rate)
+    summary = partial(question_view.render, plan, inputs, verdict.findings, at_stake, verdict.upload_rate)
     if consent.ask:
         consent.request(Assessment(at_stake, verdict.findings, summary))
     else:

@@ -16,7 +16,6 @@ from runbook.model.retention import RetentionCounts
 from runbook.model.services import SYSTEMD
 from runbook.model.time_limit import COMMAND_TIMEOUT_KEY, TimeLimit
 from runbook.planfile.builder import Values, build_node, build_runs_as, build_tools, with_command_timeout
-from runbook.planfile.layout import unit_without_systemd_errors
 from runbook.planfile.problems import quote_value
 from runbook.planfile.rules import (
     ETCD_RUNS_AS,
@@ -29,6 +28,7 @@ from runbook.planfile.rules import (
     warn_sudo,
 )
 from runbook.planfile.sources import absolute_local_path
+from runbook.planfile.supervisor_rules import unit_without_systemd_errors
 
 STORE = (*SPEC, "store")
 _SCHEDULE_FIELD_BY_KEY = {

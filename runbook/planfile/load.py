@@ -23,10 +23,10 @@ from runbook.planfile import (
     destinations,
     drill,
     fleet,
-    layout,
     point_in_time,
     repair,
     snapshot_option,
+    supervisor_rules,
     typography,
     webhooks,
     whitespace,
@@ -223,7 +223,7 @@ def has_valid_hosts(spec: dict[str, Any]) -> bool:
     if any(len(error.absolute_path) > 1 for error in validator(RESTORE).iter_errors(values)):  # the rest is missing
         return False
     view = PlanView(values, ())
-    return not [*host_errors(view), *layout.errors(view)]
+    return not [*host_errors(view), *supervisor_rules.errors(view)]
 
 
 def _validate_plan(
@@ -282,7 +282,7 @@ def _validate_document(
     if snapshot:  # the plan's key is for the plan's own source
         warning_faults = [fault for fault in warning_faults if fault.where != ("spec", "snapshot", "identityFile")]
     if kind in (RESTORE, REPAIR):
-        faults += _locate(tree, layout.errors(view))
+        faults += _locate(tree, supervisor_rules.errors(view))
         warning_faults += _locate(tree, warn_placeholders(view))
     if kind in (RESTORE, REPAIR, DRILL):
         warning_faults += typography.find_warnings(view, tree, decode_text(data).splitlines())

@@ -12,7 +12,6 @@ from runbook.model.repairs import KINDS
 from runbook.model.services import SYSTEMD
 from runbook.planfile import addresses, rules
 from runbook.planfile.builder import build_repair
-from runbook.planfile.layout import CONTROL_PLANE_RUNS_AS
 from runbook.planfile.problems import KeyPath, quote_value
 from runbook.planfile.rules import (
     API_HOSTS,
@@ -23,6 +22,7 @@ from runbook.planfile.rules import (
     describe_choices,
     node_names,
 )
+from runbook.planfile.supervisor_rules import CONTROL_PLANE_RUNS_AS
 
 MAX_REPAIRS = 99
 

@@ -15,8 +15,8 @@ lazy from jsonschema.protocols import Validator
 
 from runbook.base.redaction.typed import mask_input
 from runbook.base.suggestions import closest_word
-from runbook.planfile.formats import FORMATS
 from runbook.planfile.problems import KeyPath, quote_value
+from runbook.planfile.value_formats import FORMATS
 from runbook.planfile.writer import MODELINE
 from runbook.planfile.yaml_tree import Fault, Scalar, Sequence, Tree, find_position, look_up
 

@@ -17,7 +17,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.step import EMPTY_PROBE, Command, Effect, Phase, Probe, Scope, Step, Target, probe
 from runbook.model.step_places import places_of
 from runbook.procedures.etcd.host import make_run_dir
-from runbook.procedures.kept_data import set_aside_data_dir
+from runbook.procedures.set_aside_data import set_aside_data_dir
 
 OWN_RUN = load(__file__, "OWN_RUN")
 OWN_UNDO = load(__file__, "OWN_UNDO")

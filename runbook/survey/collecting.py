@@ -20,7 +20,7 @@ from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out, scale_limit, with_longer_timeout
 from runbook.model.transport import Hosts
 from runbook.model.unknown_answer import describe_failure, describe_loss, has_crashed
-from runbook.survey.errors import error_of
+from runbook.survey.error_quotes import error_of
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.overload import Overload
 from runbook.survey.overload import find_overloaded_hosts

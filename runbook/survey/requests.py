@@ -15,7 +15,7 @@ from runbook.model.step import RETRY_TIMEOUT_FACTOR, Command, Result, Target
 from runbook.model.timeouts import CLIENT_START_SECONDS
 from runbook.survey.cause import InspectionStep
 from runbook.survey.collecting import Visit
-from runbook.survey.errors import describe_wait, error_of
+from runbook.survey.error_quotes import describe_wait, error_of
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.member import MemberState
 from runbook.survey.facts.setup import Roster

@@ -21,7 +21,7 @@ from runbook.survey.facts.services import Services
 from runbook.survey.facts.snapshot import FoundCopy
 from runbook.survey.service_settings import find_lost_addresses
 from runbook.survey.service_view import ServiceView
-from runbook.triage import evidence
+from runbook.triage import member_table
 from runbook.triage.choices import HistoryChoice
 from runbook.triage.decision import is_restore_needless
 from runbook.triage.newer_copies import NewerOption, find_way_for_copy
@@ -146,7 +146,7 @@ def _way_document(way: Way) -> dict[str, Any]:
 
 def _history_document(cluster: ClusterFacts, history: CompetingHistory) -> dict[str, Any]:
     keys = ("hosts", "revision", "last_write", "age_seconds", "newest_object", "unread")
-    document = {key: getattr(history, key) for key in keys} | {"quorum": evidence.has_quorum(cluster, history)}
+    document = {key: getattr(history, key) for key in keys} | {"quorum": member_table.has_quorum(cluster, history)}
     for key, objects in (("only", history.only), ("different", history.different)):
         document[key] = objects and (asdict(objects) | {"kinds": dict(objects.kinds)})
     return document

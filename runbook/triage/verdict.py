@@ -20,11 +20,11 @@ from runbook.survey.cause import COMMAND_DETAIL, Cure, InspectionStep, Layer, Pr
 from runbook.survey.copies.deletions import describe_deletions, select_deletions_to_undo
 from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberDataState
 from runbook.survey.members import is_quorum_unknown
-from runbook.triage import evidence
+from runbook.triage import member_table
 from runbook.triage.choices import HistoryChoice
 from runbook.triage.decision import RESTORES, WAYS, is_restore_needless
-from runbook.triage.evidence import LABEL_WIDTH, format_steps
 from runbook.triage.grouping import ProblemGroup, describe_evidence, group_by, group_problems, merge_sentences
+from runbook.triage.member_table import LABEL_WIDTH, format_steps
 from runbook.triage.newer_copies import NewerOption
 from runbook.triage.situation import Situation
 from runbook.triage.way import NextTriage, Rank, Way
@@ -102,7 +102,7 @@ class VerdictScreen:
     def lines(self) -> list[str]:
         """Return the table, what matters less, and the verdict."""
         lines = [
-            *evidence.format_member_table(self.situation),
+            *member_table.format_member_table(self.situation),
             *self._format_details(),
             *self._format_gaps(),
             *self._format_notes_and_risks(_NOTES),
@@ -113,11 +113,11 @@ class VerdictScreen:
 
     def explain(self, facts_file: str) -> list[str]:
         """Return all evidence and all options, and then the whole verdict."""
-        above = evidence.format_explanation(self.situation, self.ways[1:], self.histories, facts_file, self.screen)
+        above = member_table.format_explanation(self.situation, self.ways[1:], self.histories, facts_file, self.screen)
         notes = list(self._format_notes_and_risks((*_NOTES, _IN_THE_TABLE)))
         return [
             *above,
-            *evidence.format_copies(self.situation.cluster, self.screen),
+            *member_table.format_copies(self.situation.cluster, self.screen),
             "",
             *notes,
             *self.verdict(options_above=True),
@@ -196,7 +196,7 @@ class VerdictScreen:
             if member.data is not MemberDataState.MISSING
         )
         if not situation.cluster.serves_its_data:
-            details += evidence.describe_set_aside(situation.cluster)
+            details += member_table.describe_set_aside(situation.cluster)
         for detail in details:
             yield from self.screen.wrap(detail, "", "  ")
 
@@ -300,7 +300,7 @@ class VerdictScreen:
         for choice in self.histories:
             label = "Either:" if choice is self.histories[0] else "Or:"
             yield from self._format_option(
-                label, f"keep the data of {evidence.summarize_history(choice.history)}", choice.way
+                label, f"keep the data of {member_table.summarize_history(choice.history)}", choice.way
             )
         for way in select_offered_ways(self.situation, self.ways):
             title = WAYS[way.id].title

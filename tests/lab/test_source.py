@@ -17,7 +17,7 @@ from runbook.etcd_files.wal.summary import Log, LogTail
 from runbook.lab import Lab
 from runbook.model.step import Probe, Target, probe
 from runbook.operate.late_rollback.rollback_source import scan_host_log
-from runbook.procedures import kept_data
+from runbook.procedures import set_aside_data
 from runbook.procedures.etcd import host, source_snapshot
 from tests.lab.conftest import NAME
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, plan_of, said, sh, succeeded
@@ -112,7 +112,7 @@ def test_every_acknowledged_write_of_killed_etcds_is_in_the_snapshot(rig: Rig) -
     succeeded(rig.act({winner: [source_snapshot.take_snapshot(target, taken)]}, "take"))
     said(rig.ask({winner: source_snapshot.probe_snapshot_taken(target, taken)}))
     (result,) = rig.answers({winner: [source_snapshot.snapshot_stats_command(target, taken)]})[winner]
-    figures = kept_data.parse_snapshot_stats(result)
+    figures = set_aside_data.parse_snapshot_stats(result)
     assert revision <= figures.revision <= revision + 1, "one write may have been cut off before it was told"
     assert before == sh(lab, winner, f"find {DATA}/.{RUN}.old -type f -exec sha256sum {{}} + | sort")
     assert sh(lab, winner, f"stat -c '%a %U' {taken.out}").split() == ["600", "root"]

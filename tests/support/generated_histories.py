@@ -18,7 +18,7 @@ from runbook.model.plan import Recovery, Snapshot, Verify
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Result, Target
 from runbook.operate.consent.discarded_writes import count_discarded
-from runbook.procedures.kept_data import set_aside_data_dir
+from runbook.procedures.set_aside_data import set_aside_data_dir
 from runbook.runs.run_history import RunHistory
 from tests.support.fake.sessions import PROCEDURE
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, fixed_answer

@@ -25,7 +25,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 import pytest
 
 from runbook.model.plan import StoreLocation
-from runbook.stores import objects
+from runbook.stores import buckets
 from tests.integration.stores.servers import isolate, no_metadata
 from tests.support.waits import set_waits
 
@@ -84,8 +84,8 @@ class MockStore:
     def place(self, scheme: str = "s3") -> StoreLocation:
         return StoreLocation(f"{scheme}://bucket/p", self.endpoint + (f"/{ACCOUNT}" if scheme == "az" else ""))
 
-    def open(self, scheme: str = "s3") -> objects.ObjectStorage:
-        return objects.ObjectStorage(self.place(scheme))
+    def open(self, scheme: str = "s3") -> buckets.ObjectStorage:
+        return buckets.ObjectStorage(self.place(scheme))
 
     def refuse(
         self, when: Callable[[Request], object], answer: StoreAnswer, *, times: int = -1, done: bool = False
@@ -239,5 +239,5 @@ def page_without_tokens(mock: MockStore, page: int, *, obeys_start_after: bool) 
 def disable_retries(monkeypatch: pytest.MonkeyPatch) -> None:
     """Give up on a failing request at once."""
     set_waits(monkeypatch, store_transfer=0)
-    real = objects.Bucket.client
-    monkeypatch.setattr(objects.Bucket, "client", lambda self, _, silence: real(self, 0, silence))
+    real = buckets.Bucket.client
+    monkeypatch.setattr(buckets.Bucket, "client", lambda self, _, silence: real(self, 0, silence))

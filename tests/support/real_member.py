@@ -19,7 +19,7 @@ from runbook.etcd_files.wal.source import ReplaySource, source_of
 from runbook.etcd_files.wal.summary import Log
 from runbook.lab import toolchain
 from runbook.model.step import Result
-from runbook.procedures import kept_data
+from runbook.procedures import set_aside_data
 from runbook.procedures.etcd import scripts
 from tests.support.local_databases import read_database
 from tests.support.local_hosts import LocalHosts
@@ -124,9 +124,9 @@ class SocketMember:
         assert done.returncode == code, done.stderr
         return done.stderr
 
-    def figures(self, source: ReplaySource) -> kept_data.SnapshotStats:
+    def figures(self, source: ReplaySource) -> set_aside_data.SnapshotStats:
         words = ["sh", "-c", scripts.SOURCE_FIGURES, "runbook", str(self.programs["etcdutl"]), source.out]
-        return kept_data.parse_snapshot_stats(
+        return set_aside_data.parse_snapshot_stats(
             Result(0, subprocess.run(words, capture_output=True, text=True, check=True).stdout)
         )
 

@@ -45,7 +45,7 @@ READERS = {
     "runs/migrations.py": "0.1.0, which stored no code for a refusal",
     "stores/bucket_errors.py": "obstore",
     "stores/host.py": "strerror",
-    "view/units.py": "the first line of the units that releases have installed",
+    "view/installed_units.py": "the first line of the units that releases have installed",
 }
 """All modules that search for two words or more, and whose words they are."""
 

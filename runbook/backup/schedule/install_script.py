@@ -10,7 +10,7 @@ from pathlib import Path
 from runbook.base.pasting import format_command
 from runbook.model.backup_plan import Backup
 from runbook.model.login_options import LoginOptions, as_options, format_destination
-from runbook.view import units as installed_units
+from runbook.view import installed_units
 from runbook.view.templating import fill
 
 CREDENTIALS_DIRECTORY = Path("/etc/runbook")

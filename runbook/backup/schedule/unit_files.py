@@ -20,9 +20,9 @@ from runbook.model.cron import parse_cron
 from runbook.model.durations import format_duration
 from runbook.planfile.backup import signature_as_plan_values, store_as_plan_values
 from runbook.planfile.writer import Commented, format_document
-from runbook.view import units as installed_units
+from runbook.view import installed_units
+from runbook.view.installed_units import quote, to_calendar_lines
 from runbook.view.templating import fill
-from runbook.view.units import quote, to_calendar_lines
 
 WEEKLY = "30 3 * * sun"
 _TEMPORARY = ("/tmp", "/var/tmp", "/run", "/dev/shm")  # noqa: S108 - nothing is written there

@@ -28,7 +28,7 @@ from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
 from runbook.supervisors.static_pods import blank_host, etcd_pod, manifest_files, pod_manifest
-from runbook.supervisors.static_pods.edits import mend_etcd
+from runbook.supervisors.static_pods.manifest_edits import mend_etcd
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 from runbook.supervisors.static_pods.repair_scripts import SOURCE_OF
 from runbook.survey import credentials

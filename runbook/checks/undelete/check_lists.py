@@ -5,8 +5,8 @@ from __future__ import annotations
 from runbook.checks.local_scripts import LocalScripts
 from runbook.checks.preflight.connectivity import Reachable, StillReachable
 from runbook.checks.preflight.host_locks import Locks
+from runbook.checks.preflight.notify_secrets import Webhooks
 from runbook.checks.preflight.sudo_records import SudoRecords
-from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.repair.outcome import AlarmsBefore, NoNewAlarm
 from runbook.checks.undelete.afterwards import Undeleted, UndeletedWork

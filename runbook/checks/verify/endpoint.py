@@ -15,7 +15,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.survey.errors import error_of, parse_failed_checks, summarize_failed_checks
+from runbook.survey.error_quotes import error_of, parse_failed_checks, summarize_failed_checks
 
 
 def _readyz_question(target: Target, server: str) -> Command:

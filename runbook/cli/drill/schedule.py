@@ -11,7 +11,7 @@ from runbook.cli.options import OUTPUT, PLAN
 from runbook.cli.snapshot.output import print_notice, show
 from runbook.drill.schedule import render
 from runbook.planfile.load import load_drill
-from runbook.view import units
+from runbook.view import installed_units
 
 
 @click.command(epilog="Example: runbook drill schedule drill.yaml | kubectl apply -f -")
@@ -30,7 +30,7 @@ def schedule(plan: Path, systemd: bool, only: str | None, output: str) -> None:
     for warning in warnings:
         print_notice(str(warning))
     if systemd:
-        units.require_no_other_plan(plan, [f"etcd-drill-{drill.name}.service"])
+        installed_units.require_no_other_plan(plan, [f"etcd-drill-{drill.name}.service"])
     if systemd and not drill.metrics:
         print_notice("warning: the plan has no spec.metrics, so no alert can tell you when this timer's drills fail")
     kind = "systemd" if systemd else only or "kubernetes"

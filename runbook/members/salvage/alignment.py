@@ -12,9 +12,9 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from runbook.etcd_files.wal.requests import in_range
+from runbook.members.salvage.bolt_pages import StoredEntry
 from runbook.members.salvage.database import DatabaseRemains
 from runbook.members.salvage.log import Gap, LoggedRequest, LogRemains
-from runbook.members.salvage.pages import StoredEntry
 from runbook.members.salvage.spans import ENDLESS, Span, Spans
 from runbook.members.salvage.values import Value
 

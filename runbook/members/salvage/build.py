@@ -24,9 +24,9 @@ from runbook.members.recovery.rebuild import UNKNOWN_TTL
 from runbook.members.remote_reader import Unreadable
 from runbook.members.salvage import database, log, notes
 from runbook.members.salvage.alignment import align
-from runbook.members.salvage.pages import REVISION_NAME
+from runbook.members.salvage.bolt_pages import REVISION_NAME
+from runbook.members.salvage.partial_replay import Replay
 from runbook.members.salvage.protection import DeletionProtection
-from runbook.members.salvage.replay import Replay
 from runbook.members.salvage.survivors import Survivors, find_survivors
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import IO
 
 from runbook.etcd_files.format.bolt import Database, Meta, NotBolt
-from runbook.members.salvage.pages import Leaf, Pages, StoredEntry
+from runbook.members.salvage.bolt_pages import Leaf, Pages, StoredEntry
 from runbook.members.salvage.spans import ENDLESS, Span, Spans
 
 _MAX_DELETIONS_IN_A_ROW = 1_000_000

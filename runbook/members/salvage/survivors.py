@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Container
 from dataclasses import dataclass, field
 
-from runbook.members.salvage.replay import Replay, ReplayedKey
+from runbook.members.salvage.partial_replay import Replay, ReplayedKey
 from runbook.members.salvage.spans import Span
 from runbook.members.salvage.values import Value
 

@@ -27,7 +27,7 @@ from runbook.model.step import Effect, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.operate.consent.prompt import Assessment, name_cluster_and_run
 from runbook.operate.late_rollback.rollback_source import read_set_aside_keys
-from runbook.procedures.kept_data import read_restored_revision
+from runbook.procedures.set_aside_data import read_restored_revision
 from runbook.runs.journalled_stakes import latest_stakes
 from runbook.runs.run_history import RunHistory
 from runbook.view.preview.changed_objects import format_counts, list_hazard_rows, list_urgent_advice

@@ -25,7 +25,7 @@ from runbook.operate.consent.prompt import Assessment, Consent
 from runbook.operate.consent.rule import Action, Decision
 from runbook.runs import journalled_stakes
 from runbook.runs.entries import CheckResult
-from runbook.view.preview import consent as consent_view
+from runbook.view.preview import question as question_view
 
 
 class Guard:
@@ -81,7 +81,7 @@ class Guard:
             return consent.latest if has_checks_ahead else None
         if checks.has_run_all or (checks.began_before_run and not consent.has_waited):
             stakes = stakes_of_plan(run.plan, run.inputs, checks.findings)
-            question = partial(consent_view.render_for_resume, run.plan, run.inputs, checks.findings, stakes)
+            question = partial(question_view.render_for_resume, run.plan, run.inputs, checks.findings, stakes)
             return Assessment(stakes, checks.findings, question)
         # Before the engine has waited for them, the run's own commands may look like another job.
         if consent.latest is None or blocking_groups(consent.latest.findings):

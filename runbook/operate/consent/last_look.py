@@ -38,7 +38,7 @@ from runbook.operate.consent.prompt import Assessment
 from runbook.operate.snapshots import approved_data
 from runbook.runs import journalled_stakes
 from runbook.runs.run_history import RunHistory
-from runbook.view.preview import consent as consent_view
+from runbook.view.preview import question as question_view
 
 WHAT_SERVES = (RestoreNeeded, Listeners, DataInPlace)
 WHO_ELSE_ACTS = (Members, Peers, ControlPlaneNodes, ApiServersListed, OtherJobs)
@@ -133,7 +133,9 @@ class LastLook:
         at_stake = stakes_of_plan(plan, inputs, findings)
         if not find_loss_finding(renewed):  # the snapshot could not be read, so the counts are old
             at_stake = replace(at_stake, loss=None)
-        return Assessment(at_stake, findings, partial(consent_view.render_for_resume, plan, inputs, findings, at_stake))
+        return Assessment(
+            at_stake, findings, partial(question_view.render_for_resume, plan, inputs, findings, at_stake)
+        )
 
     def _judge_source(self, plan: RestorePlan, sha256: str) -> Finding | None:
         """Return a finding if the source has changed or is lost; otherwise None.

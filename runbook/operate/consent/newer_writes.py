@@ -20,7 +20,7 @@ from runbook.model.recovery_url import FRESHEST
 from runbook.model.services import ETCD
 from runbook.model.states import HostAnswer, HostAnswers, ProbeVerdict
 from runbook.model.step import Effect, Step, Target
-from runbook.procedures.kept_data import current_wal_dir
+from runbook.procedures.set_aside_data import current_wal_dir
 from runbook.runs.entries import Absence, StateChange
 from runbook.runs.run_history import RunHistory
 

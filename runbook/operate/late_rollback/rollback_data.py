@@ -30,7 +30,7 @@ from runbook.model.generation import (
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect, Step, Target
 from runbook.operate.late_rollback import rollback_source
-from runbook.procedures import kept_data
+from runbook.procedures import set_aside_data
 
 
 class RollbackData:
@@ -85,7 +85,7 @@ class RollbackData:
         if not election.complete:
             committed_index = min(log.last_index, max(disk.applied, election.committed))
             log = self._resolve_uncertain_entries(disk.name, log, committed_index, election)
-        cut = kept_data.build_log_cut(log, disk.position, gently=bool(self._read_running_revisions()))
+        cut = set_aside_data.build_log_cut(log, disk.position, gently=bool(self._read_running_revisions()))
         fields = {"source": disk.name, "cut": cut}
         active_run.journal.append(
             Event.SOURCE,
@@ -185,7 +185,7 @@ class RollbackData:
         """
         active_run = self.active_run
         wal_dir = next(
-            kept_data.set_aside_wal_dir(target) for target in active_run.executor.members if target.name == winner
+            set_aside_data.set_aside_wal_dir(target) for target in active_run.executor.members if target.name == winner
         )
         keep_uncertain = self.options.keep_uncertain
         first = committed_index + 1
@@ -255,7 +255,7 @@ class RollbackData:
                 f"the snapshot of the {active_run.generation.incoming_data} data could not be read",
             )
         try:
-            snapshot = kept_data.parse_snapshot_stats(answer)
+            snapshot = set_aside_data.parse_snapshot_stats(answer)
         except ParseError as error:
             raise CannotPrepareRollback(
                 "the revision of the snapshot is unknown",
@@ -279,7 +279,7 @@ class RollbackData:
         active_run = self.active_run
         previous_generation = active_run.history.before_generation.generation
         bump = active_run.approved_plan.as_restore.cluster.bump_revision
-        return kept_data.read_restored_revision(
+        return set_aside_data.read_restored_revision(
             active_run.hosts, active_run.executor.members, previous_generation, bump
         )
 
@@ -331,7 +331,9 @@ class RollbackData:
         silent_reasons = {}
         for target in members_to_scan:
             try:
-                log = rollback_source.scan_host_log(active_run.hosts, target.name, kept_data.current_wal_dir(target))
+                log = rollback_source.scan_host_log(
+                    active_run.hosts, target.name, set_aside_data.current_wal_dir(target)
+                )
                 ceilings[target.name] = wal.highest_revision(log, restored_revision)
             except Unreadable as error:
                 if isinstance(error, Unanswered):
@@ -359,7 +361,7 @@ class RollbackData:
 
     def _read_running_revisions(self) -> dict[str, int]:
         active_run = self.active_run
-        return kept_data.read_running_revisions(
+        return set_aside_data.read_running_revisions(
             active_run.hosts, active_run.executor.members, active_run.procedure.etcd_status
         )
 

@@ -26,7 +26,7 @@ from runbook.members.remote_reader import Unreadable
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
-from runbook.procedures import kept_data
+from runbook.procedures import set_aside_data
 from runbook.stores.copying.host_files import LARGE_FILE_BYTES
 
 _WAL_FILE_BYTES = 100_000_000
@@ -191,8 +191,8 @@ def _open_set_aside_disks(hosts: Hosts, members: Sequence[Target], stack: contex
 
 
 def _open_set_aside_disk(hosts: Hosts, target: Target, *, streamed: bool) -> Disk:
-    member_dir = f"{kept_data.set_aside_data_dir(target)}/member"
-    wal_dir = kept_data.set_aside_wal_dir(target)
+    member_dir = f"{set_aside_data.set_aside_data_dir(target)}/member"
+    wal_dir = set_aside_data.set_aside_wal_dir(target)
     if streamed:
         return HostDisk(target, member_dir=member_dir, wal_dir=wal_dir)
     disk = Disk(target.name, CommandSource(hosts, target.name), f"{member_dir}/snap", wal_dir)
@@ -206,9 +206,10 @@ def _is_worth_streaming(hosts: Hosts, members: Sequence[Target]) -> bool:
     for target in members:
         source = CommandSource(hosts, target.name)
         with contextlib.suppress(Unreadable, NotBolt):  # reading the disk then shows what is wrong
-            log_bytes = max(log_bytes, sum(source.list_wal_files(kept_data.set_aside_wal_dir(target)).values()))
+            log_bytes = max(log_bytes, sum(source.list_wal_files(set_aside_data.set_aside_wal_dir(target)).values()))
             database_bytes = max(
-                database_bytes, source.open_database(f"{kept_data.set_aside_data_dir(target)}/member/snap/db").meta.size
+                database_bytes,
+                source.open_database(f"{set_aside_data.set_aside_data_dir(target)}/member/snap/db").meta.size,
             )
     is_large = database_bytes >= LARGE_FILE_BYTES or log_bytes > _WAL_FILE_BYTES
     needed_bytes = 3 * database_bytes + len(members) * (log_bytes + _WAL_FILE_BYTES)

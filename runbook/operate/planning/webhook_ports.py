@@ -5,7 +5,7 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
-from runbook.checks.preflight.webhooks import Webhooks
+from runbook.checks.preflight.notify_secrets import Webhooks
 from runbook.model.finding import Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.webhook import MEANINGS, Fault, Webhook

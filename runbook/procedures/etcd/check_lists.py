@@ -34,6 +34,7 @@ from runbook.checks.preflight.login_address import LoginAddress
 from runbook.checks.preflight.members import ControlPlaneNodes, Members
 from runbook.checks.preflight.newer_disk import NewerDisk
 from runbook.checks.preflight.newest_data import BackupsCluster, FollowedLogEnd, SnapshotChoice, SourceOld
+from runbook.checks.preflight.notify_secrets import Webhooks
 from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts
 from runbook.checks.preflight.protection import Protection
 from runbook.checks.preflight.quota import Quota
@@ -49,7 +50,6 @@ from runbook.checks.preflight.snapshot_users import SnapshotUsers
 from runbook.checks.preflight.sudo_records import SudoRecords
 from runbook.checks.preflight.tool_architecture import ToolArchitecture
 from runbook.checks.preflight.unlisted_members import Peers
-from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workers import Workers, WorkersInPlan
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.preflight.workspace_programs import WorkspacePrograms

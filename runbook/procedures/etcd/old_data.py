@@ -13,7 +13,7 @@ from runbook.model import data_directories
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Target
 from runbook.procedures.etcd import scripts, source_snapshot
-from runbook.procedures.kept_data import SERIES_KEY, set_aside_data_dir
+from runbook.procedures.set_aside_data import SERIES_KEY, set_aside_data_dir
 
 QUOTA_BYTES = 16 * 1024**3
 """Bytes: above any manifest's ``--quota-backend-bytes``, so that the temporary etcd accepts all old data."""

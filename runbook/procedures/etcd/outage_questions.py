@@ -7,7 +7,7 @@ from runbook.model import data_directories
 from runbook.model.procedure import OutageQuestions
 from runbook.model.step import Command, Probe, Target, probe
 from runbook.procedures.etcd import cluster, data, scripts
-from runbook.procedures.kept_data import current_wal_dir
+from runbook.procedures.set_aside_data import current_wal_dir
 
 ANY_OBJECT = "/(registry|masterleases|leases)/"
 """Under a prefix other than /registry, the leases show a write. Every API server writes those."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from runbook.model.plan import Plan, StoreLocation
 from runbook.stores.base import Store
-from runbook.stores.objects import ObjectStorage
+from runbook.stores.buckets import ObjectStorage
 from runbook.stores.stall_warning import Tell
 
 

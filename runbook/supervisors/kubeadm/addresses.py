@@ -16,7 +16,7 @@ from runbook.model.network_address import host_and_port, normalize_host, parse_i
 from runbook.model.plan import Move, Node, Plan
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result, Target
-from runbook.supervisors.static_pods import edits, manifest_files, pod_manifest
+from runbook.supervisors.static_pods import manifest_edits, manifest_files, pod_manifest
 from runbook.supervisors.static_pods.blank_host import KUBEADM_DIRECTORY
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
@@ -76,7 +76,7 @@ def saved_manifest_edits(target: Target) -> dict[str, Edit]:
 
 def edit_manifest(change: AddressChange, text: str) -> str:
     """Edit the addresses of a component: its own, and those of the members."""
-    return edits.with_peers(edits.with_host_addresses(text, change.edit_text), change.edit_text)
+    return manifest_edits.with_peers(manifest_edits.with_host_addresses(text, change.edit_text), change.edit_text)
 
 
 def etcd_pod_after_move(plan: Plan, node: Node, text: str, pod: StaticPod) -> StaticPod:
@@ -86,7 +86,9 @@ def etcd_pod_after_move(plan: Plan, node: Node, text: str, pod: StaticPod) -> St
     if not old:
         return pod
     try:
-        return pod_manifest.parse_manifest(edits.with_new_address(text, old, node.address), pod.main.referenced)
+        return pod_manifest.parse_manifest(
+            manifest_edits.with_new_address(text, old, node.address), pod.main.referenced
+        )
     except ParseError:
         return pod
 

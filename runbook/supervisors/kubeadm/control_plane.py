@@ -14,7 +14,7 @@ from runbook.model.hosts_in_text import mentions
 from runbook.model.network_address import host_and_port, is_loopback, parse_ip_address
 from runbook.model.plan import ApiServer, FreshHosts, Node, Paths
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD
-from runbook.supervisors.static_pods import address_holders, blank_host, edits, host_config, pod_manifest
+from runbook.supervisors.static_pods import address_holders, blank_host, host_config, manifest_edits, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 
@@ -165,7 +165,7 @@ def parse_as_planned(bundle: Bundle, planned: FreshHosts | None) -> ControlPlane
     """Read the bundle, with the quota that a plan for new machines sets. Raises ParseError."""
     etcd = bundle.pods.get(ETCD)
     if etcd and planned and planned.quota_backend_bytes:
-        edited = replace(etcd, content=edits.with_quota(etcd.text, planned.quota_backend_bytes).encode())
+        edited = replace(etcd, content=manifest_edits.with_quota(etcd.text, planned.quota_backend_bytes).encode())
         bundle = replace(bundle, files=tuple(edited if file is etcd else file for file in bundle.files))
     return parse_control_plane(bundle)
 

@@ -29,7 +29,7 @@ from runbook.supervisors.kubeadm.manifest_parts import (
     with_probe_defaults,
 )
 from runbook.supervisors.kubeadm.mirror_pods import Json, list_containers
-from runbook.supervisors.static_pods import edits
+from runbook.supervisors.static_pods import manifest_edits
 
 _MEMBER_SETTING = re.compile(r"name|force-new-cluster|initial-cluster.*")
 """The run decides these for each new member."""
@@ -345,7 +345,7 @@ def _belongs_to_host(setting: str) -> bool:
 
 
 def _is_address(setting: str) -> bool:
-    return bool(edits.OWN_ADDRESS.search(setting)) or setting == "etcd-servers"
+    return bool(manifest_edits.OWN_ADDRESS.search(setting)) or setting == "etcd-servers"
 
 
 def _alias_names(aliases: Iterable[Json]) -> tuple[str, ...]:

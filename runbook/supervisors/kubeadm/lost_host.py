@@ -17,8 +17,8 @@ from runbook.model.bundle import Bundle, LostHost
 from runbook.model.network_address import host_of, parse_ip_address
 from runbook.model.plan import ApiServer
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD, KUBE_SYSTEM
-from runbook.planfile.formats import check_object_name
 from runbook.planfile.locations import check_host_path
+from runbook.planfile.value_formats import check_object_name
 from runbook.stores.bundles import NoBundle
 from runbook.supervisors.kubeadm import hand_edits, mirror_pods, needs
 from runbook.supervisors.kubeadm.manifest_parts import Manifest

@@ -14,7 +14,7 @@ from runbook.model.bundle import Bundle
 from runbook.model.plan import Node
 from runbook.model.services import COMPONENTS, ETCD
 from runbook.supervisors.kubeadm import hand_edits, kubelet, needs
-from runbook.supervisors.static_pods import edits
+from runbook.supervisors.static_pods import manifest_edits
 
 
 @dataclass(frozen=True)
@@ -34,8 +34,14 @@ class Newcomer:
 
     def manifest(self, name: str) -> str:
         """Return one of kubeadm's four manifests, with this host's name and address."""
-        text = edits.with_new_address(self._moved(name).decode(errors="replace"), self.old_address, self.node.address)
-        return edits.mend_etcd(edits.with_member_name(text, self.node.name), self.members) if name == ETCD else text
+        text = manifest_edits.with_new_address(
+            self._moved(name).decode(errors="replace"), self.old_address, self.node.address
+        )
+        return (
+            manifest_edits.mend_etcd(manifest_edits.with_member_name(text, self.node.name), self.members)
+            if name == ETCD
+            else text
+        )
 
     def _moved(self, name: str) -> bytes:
         """Return a manifest. What comes from a mirror pod gets this host's name and address for the lost host's."""

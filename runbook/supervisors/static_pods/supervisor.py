@@ -25,9 +25,9 @@ from runbook.supervisors.static_pods import (
     by_hand,
     container_logs,
     crictl,
-    edits,
     host_config,
     host_paths,
+    manifest_edits,
     manifest_files,
     mounting_pods,
     observer,
@@ -364,7 +364,7 @@ class StaticPods(DataMovingSupervisor):
         _, saved = self._directories
         config = repair_files.config_file(self.target.plan, self.target.name)
         original = f"{saved}/config.before" if config else f"{saved}/etcd.yaml.before"
-        change = partial(edits.mend_etcd, members=members, is_config=bool(config))
+        change = partial(manifest_edits.mend_etcd, members=members, is_config=bool(config))
         actions = edit_and_check(
             self.target, config or f"{saved}/etcd.yaml", etcd_config.describe_mending(members), change, keep=original
         )
@@ -480,9 +480,9 @@ def _judge_mended(manifest: str, config: str, result: Result) -> str:
         pod = pod_manifest.parse_manifest(text) if members and not config else None
         if pod and "config-file" in pod.settings:
             return "etcd has a configuration file, which the plan does not name as configFile"
-        if edits.mend_etcd(text, is_config=bool(config)) != text:
+        if manifest_edits.mend_etcd(text, is_config=bool(config)) != text:
             return f"{file} has force-new-cluster"
-        if (pod and pod.main.shell) or edits.mend_etcd(text, members, is_config=bool(config)) != text:
+        if (pod and pod.main.shell) or manifest_edits.mend_etcd(text, members, is_config=bool(config)) != text:
             return f"{file} lets etcd start an empty cluster: it needs initial-cluster-state=existing"
     except untrusted.ParseError as error:
         return f"{file}: {error}"

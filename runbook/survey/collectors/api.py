@@ -15,7 +15,7 @@ from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out
 from runbook.survey.causes.client import SECRETS_UNREADABLE
 from runbook.survey.collecting import Collecting, Collector, Cost, NamedAnswers, Visit
-from runbook.survey.errors import error_of, parse_failed_checks, summarize_failed_checks
+from runbook.survey.error_quotes import error_of, parse_failed_checks, summarize_failed_checks
 from runbook.survey.facts.client import ApiState, RequestAttempt
 from runbook.survey.requests import (
     PATIENT_TIMEOUT,

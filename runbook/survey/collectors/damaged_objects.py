@@ -15,7 +15,7 @@ from runbook.etcd_files.objects.decoding import decode, has_unknown_kind
 from runbook.model.object_name import ObjectName
 from runbook.survey.causes.client import KIND_UNREADABLE
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.errors import error_of
+from runbook.survey.error_quotes import error_of
 from runbook.survey.requests import PATIENT_TIMEOUT, etcdctl
 
 _RESOURCE = re.compile(r"cacher \(([a-z0-9]+)(?:\.([a-z0-9.-]+))?\)")

@@ -13,7 +13,7 @@ from runbook.hosts.commands import has_pods, is_member, is_node, read_only_scrip
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.errors import error_of
+from runbook.survey.error_quotes import error_of
 from runbook.survey.facts.machine import DatabaseFile, DirectoryUse, Disks, FileSystem
 
 READ_DISKS_SCRIPT = Script("survey.DISKS", STORE_OF + load(__file__, "disks"))

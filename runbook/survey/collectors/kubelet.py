@@ -20,7 +20,7 @@ from runbook.supervisors import log_lines
 from runbook.supervisors.observing import TELLING, last_messages, masked_lines, parse_rows
 from runbook.supervisors.systemd import state
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.errors import error_of
+from runbook.survey.error_quotes import error_of
 from runbook.survey.facts.kubelet import Complaint, Daemon, Kubelet
 
 SETTINGS = kubelet_settings.with_kubelet_functions(load(__file__, "kubelet_settings", "survey.KUBELET_SETTINGS"))

@@ -12,7 +12,7 @@ from runbook.hosts.commands import read_only_script
 from runbook.model.network_address import parse_ip_address
 from runbook.supervisors.observing import parse_rows
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.errors import error_of
+from runbook.survey.error_quotes import error_of
 from runbook.survey.facts.machine import MachineFacts, clock_offset
 
 READ_MACHINE_SCRIPT = Script("survey.MACHINE", load(__file__, "virtual_ips") + load(__file__, "machine"))

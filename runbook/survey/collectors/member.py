@@ -21,7 +21,7 @@ from runbook.model.services import ETCD
 from runbook.model.step import Command, Result
 from runbook.survey import peers
 from runbook.survey.collecting import Collecting, Collector, Cost, NamedAnswers, NamedQuestions, Visit
-from runbook.survey.errors import error_of
+from runbook.survey.error_quotes import error_of
 from runbook.survey.facts.member import DatabaseUsage, KindUsage, MemberMetrics, MemberState, PeerConnection
 from runbook.survey.requests import (
     PATIENT_TIMEOUT,

@@ -22,7 +22,7 @@ from runbook.model.services import CONTROLLERS, KUBE_SYSTEM
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out
 from runbook.survey.collecting import Collecting, Collector, Cost, NamedAnswers, Visit
-from runbook.survey.errors import error_of
+from runbook.survey.error_quotes import error_of
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG
 from runbook.survey.facts.nodes import LeaderLease, LeaseState, Nodes, NodeState

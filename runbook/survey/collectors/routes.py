@@ -14,7 +14,7 @@ from runbook.model.services import API_SERVER, CONTROLLERS
 from runbook.model.step import Command, Result
 from runbook.model.time_limit import TIMED_OUT
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.errors import error_of
+from runbook.survey.error_quotes import error_of
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG, PERSONAL, Credential
 from runbook.survey.facts.client import Route, Routes
 from runbook.survey.requests import PATIENT_TIMEOUT, QUICK_TIMEOUT, as_parallel_request, is_quorum_possible, may_run

@@ -17,7 +17,7 @@ from runbook.cluster import admission, clients
 from runbook.hosts.commands import read_only_script
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.errors import error_of
+from runbook.survey.error_quotes import error_of
 from runbook.survey.facts.client import AdmissionWebhook, ClusterRequests, RequestAttempt
 from runbook.survey.facts.kubelet import KUBELET
 from runbook.survey.requests import PATIENT_TIMEOUT, QUICK_TIMEOUT, as_parallel_request, kubectl, speaks_for_cluster

@@ -20,8 +20,8 @@ from runbook.base.waits import WAITS
 from runbook.model.events import Event
 from runbook.model.webhook import Fault
 from runbook.planfile.webhooks import UnusableSecret, read_webhook_secrets
-from runbook.view.notify.events import EventDetector, Notification
 from runbook.view.notify.posting import PostResult, post
+from runbook.view.notify.webhook_events import EventDetector, Notification
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan

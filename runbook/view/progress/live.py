@@ -26,9 +26,9 @@ from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
 from runbook.view.progress.activity import describe_activity, describe_phase, explain_interruption
 from runbook.view.progress.keys import KeyReader
-from runbook.view.progress.layout import build_table, fold_steps
 from runbook.view.progress.listener import RunStart, describe_dropped, describe_ending, format_timer
 from runbook.view.progress.rows import StepRow
+from runbook.view.progress.table import build_table, fold_steps
 from runbook.view.progress.tracker import Tracker
 
 PER_SECOND = 8

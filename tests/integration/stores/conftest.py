@@ -14,8 +14,8 @@ import pytest
 from runbook.lab.errors import MissingProgram
 from runbook.model.plan import StoreLocation
 from runbook.stores.base import Store
+from runbook.stores.buckets import ObjectStorage
 from runbook.stores.files import LocalStore
-from runbook.stores.objects import ObjectStorage
 from tests.integration.stores.servers import KINDS, Server, closed_port, isolate, running
 from tests.support.waits import set_waits
 

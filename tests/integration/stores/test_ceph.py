@@ -10,7 +10,7 @@ from runbook.backup import pruning
 from runbook.model.retention import RetentionCounts
 from runbook.stores import catalogue
 from runbook.stores.base import AlreadyThere
-from runbook.stores.objects import PART_BYTES, ObjectStorage
+from runbook.stores.buckets import PART_BYTES, ObjectStorage
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.integration.stores.ceph import Ceph
 from tests.integration.stores.conftest import access

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.model.plan import StoreLocation
-from runbook.stores.objects import ObjectStorage
+from runbook.stores.buckets import ObjectStorage
 from tests.integration.stores.conftest import Site
 from tests.integration.stores.kit import NAME, everything, pieces, told
 from tests.integration.stores.servers import BUCKET, S3, Azure, closed_port

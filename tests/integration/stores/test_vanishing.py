@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from runbook.stores.base import AlreadyThere, NotThere, StoreTrouble
-from runbook.stores.objects import ObjectStorage
+from runbook.stores.buckets import ObjectStorage
 from tests.integration.stores.conftest import Site, access, case
 from tests.integration.stores.kit import NAME, pieces, told
 from tests.integration.stores.servers import KINDS, Server
@@ -252,7 +252,7 @@ def test_the_file_of_a_concurrent_writer_is_kept_and_reported(bucket: Site, monk
 WRITER = """
 import os, sys, time
 from runbook.model.plan import StoreLocation
-from runbook.stores.objects import ObjectStorage
+from runbook.stores.buckets import ObjectStorage
 def slow():
     for _ in range(int(sys.argv[3])):
         yield os.urandom(1 << 20)

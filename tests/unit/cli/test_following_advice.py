@@ -115,7 +115,7 @@ def test_a_return_that_discards_writes(responder):
 
 def test_old_data_that_is_older_than_the_snapshot(responder):
     responder.restore()
-    responder.patch.setattr("runbook.procedures.kept_data.read_restored_revision", lambda *_: 10**12)
+    responder.patch.setattr("runbook.procedures.set_aside_data.read_restored_revision", lambda *_: 10**12)
     follow(responder, refuse(responder, "rollback-refused", "rollback", "--discard-writes"))
     assert data_of(responder) == OLD
 

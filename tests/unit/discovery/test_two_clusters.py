@@ -9,7 +9,7 @@ import yaml
 
 from runbook.cluster import certificates
 from runbook.stores.cluster_names import distinct_name
-from runbook.view import units
+from runbook.view import installed_units
 from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.support.driver.in_process import invoke
 from tests.support.healthy_cluster import certificate
@@ -22,8 +22,8 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def responder(tmp_path, monkeypatch):
     monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
-    monkeypatch.setattr(units, "SYSTEM_UNIT_DIRECTORY", tmp_path / "system")
-    units.SYSTEM_UNIT_DIRECTORY.mkdir()
+    monkeypatch.setattr(installed_units, "SYSTEM_UNIT_DIRECTORY", tmp_path / "system")
+    installed_units.SYSTEM_UNIT_DIRECTORY.mkdir()
     return DiscoveryDriver(tmp_path, monkeypatch)
 
 
@@ -83,7 +83,7 @@ def test_another_plans_units_are_refused(responder, first):
     (guard,) = (shlex.split(line)[2:] for line in script.splitlines() if line.endswith("--check"))
     assert code(*guard) == 0
     for unit in Path("a").glob("*.service"):
-        (units.SYSTEM_UNIT_DIRECTORY / unit.name).write_text(unit.read_text())
+        (installed_units.SYSTEM_UNIT_DIRECTORY / unit.name).write_text(unit.read_text())
     assert code(*guard) == 3
     Path("link.yaml").symlink_to(first)
     for options in (["--systemd"], ["-o", "new"]):

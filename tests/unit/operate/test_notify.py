@@ -24,7 +24,7 @@ from runbook.procedures.replay import replay
 from runbook.runs.directory import Run, all_runs
 from runbook.runs.journal import Journal
 from runbook.view.notify import notifier
-from runbook.view.notify.events import EventDetector
+from runbook.view.notify.webhook_events import EventDetector
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import EngineKilled, FaultInjector
 from tests.support.fake.world import FakeHost

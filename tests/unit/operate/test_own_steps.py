@@ -20,9 +20,9 @@ from runbook.procedures.registry import RESTORE, procedure_for_plan, procedure_o
 from runbook.procedures.replay import replay_run
 from runbook.runs.approved_plan import try_load_plan
 from runbook.runs.directory import all_runs
-from runbook.view.notify.events import EventDetector
-from runbook.view.progress.layout import build_table
+from runbook.view.notify.webhook_events import EventDetector
 from runbook.view.progress.plain import PlainView
+from runbook.view.progress.table import build_table
 from runbook.view.progress.tracker import Tracker
 from tests.support.own_steps_team import POINTS, SNAPSHOT, Team, pause, step
 

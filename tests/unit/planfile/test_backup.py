@@ -12,10 +12,10 @@ from jsonschema import Draft202012Validator
 from runbook.model.backup_plan import DEFAULT_KEEP, Backup, Schedule
 from runbook.model.plan import Plan, StoreLocation, Timeouts, Tools
 from runbook.model.retention import RetentionCounts
-from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import load, load_backup, validate
 from runbook.planfile.problems import PlanErrors
 from runbook.planfile.schema import BACKUP, schema
+from runbook.planfile.value_formats import FORMATS
 from tests.support.golden import golden
 
 ROOT = Path(__file__).parents[3]

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import read, validate
 from runbook.planfile.problems import PlanErrors
 from runbook.planfile.schema import schema
+from runbook.planfile.value_formats import FORMATS
 from tests.support.golden import golden
 from tests.support.patience import scale_seconds
 from tests.support.valid_plan_text import GOOD

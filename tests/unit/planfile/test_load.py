@@ -28,10 +28,10 @@ from runbook.model.plan import (
 from runbook.model.plan_digest import plan_digest
 from runbook.model.plan_keys import keys_by_field
 from runbook.model.webhook import SecretFrom, Webhook
-from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import load, load_backup, load_drill, load_fleet, load_with_warnings, read, validate
 from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.schema import path_of, resolve_ref, schema
+from runbook.planfile.value_formats import FORMATS
 from tests.support.golden import golden
 from tests.support.loaded_plans import MINIMAL, ROOT, every_key, plan, with_spec
 

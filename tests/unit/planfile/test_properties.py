@@ -37,11 +37,11 @@ from runbook.model.plan import (
 from runbook.model.plan_digest import plan_digest
 from runbook.model.plan_keys import values_by_key
 from runbook.model.webhook import EVENTS, SecretFrom, Webhook
-from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import Problem, read
 from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.problems import PlanErrors, quote_value
 from runbook.planfile.schema import schema
+from runbook.planfile.value_formats import FORMATS
 from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.loaded_plans import ROOT, every_key

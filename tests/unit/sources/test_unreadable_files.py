@@ -12,7 +12,7 @@ from runbook.model.snapshot_url import SnapshotReference
 from runbook.sources.selection import find
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
-from runbook.stores.objects import ObjectStorage
+from runbook.stores.buckets import ObjectStorage
 from runbook.stores.sidecar import SUFFIX, segment_name
 from runbook.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.support.mock_store import RESET, disable_retries, error, running_mock_store

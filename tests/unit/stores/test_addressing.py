@@ -9,7 +9,7 @@ from runbook.discovery.plan_writer import store_settings
 from runbook.model.plan import StoreLocation
 from runbook.planfile.backup import build_store_location, store_as_plan_values
 from runbook.stores.base import StoreTrouble
-from runbook.stores.objects import ObjectStorage
+from runbook.stores.buckets import ObjectStorage
 from tests.support.driver.in_process import invoke
 from tests.support.mock_store import running_mock_store
 

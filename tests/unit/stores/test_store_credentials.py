@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from runbook.model.plan import StoreLocation
 from runbook.stores.base import StoreTrouble
-from runbook.stores.objects import ObjectStorage
+from runbook.stores.buckets import ObjectStorage
 from runbook.stores.providers import aws, azure
 from tests.support.mock_store import ACCOUNT, StoreAnswer, error, running_mock_store
 

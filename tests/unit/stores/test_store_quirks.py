@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 import pytest
 
 from runbook.model.plan import StoreLocation
-from runbook.stores import catalogue, objects
+from runbook.stores import buckets, catalogue
 from runbook.stores.base import AlreadyThere, StoreTrouble
 from runbook.stores.providers import aws
 from runbook.stores.sidecar import SUFFIX
@@ -24,7 +24,7 @@ SIZES = pytest.mark.parametrize("size", [100, PART + 1, 40 * PART], ids=["one re
 
 @pytest.fixture
 def mock(monkeypatch, tmp_path):
-    monkeypatch.setattr(objects, "PART_BYTES", PART)
+    monkeypatch.setattr(buckets, "PART_BYTES", PART)
     with running_mock_store(monkeypatch, tmp_path) as store:
         yield store
 

@@ -8,7 +8,7 @@ import pytest
 from runbook.model.step import RunInputs, Target
 from runbook.procedures.etcd.repair import host
 from runbook.supervisors.registry import editor
-from runbook.supervisors.static_pods import edits, pod_manifest
+from runbook.supervisors.static_pods import manifest_edits, pod_manifest
 from tests.support.acting import act, run
 from tests.support.kubeadm_host import pod
 from tests.support.repair_plans import plan
@@ -80,4 +80,4 @@ def test_before_a_restore_an_etcd_without_a_log_may_only_join(has_log, tmp_path)
 
 
 def test_a_broken_manifest_without_the_flag_does_not_stop_an_undo():
-    assert edits.mend_etcd("spec: [") == "spec: ["
+    assert manifest_edits.mend_etcd("spec: [") == "spec: ["

@@ -11,7 +11,7 @@ import yaml
 from runbook.checks.asking import Survey
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collector, Cost, Visit, collect
-from runbook.survey.errors import error_of
+from runbook.survey.error_quotes import error_of
 from runbook.survey.facts import Facts
 from runbook.survey.facts.client import ApiState
 from runbook.survey.facts.member import MemberState

@@ -18,10 +18,10 @@ from runbook.model.step import RunInputs, Target, format_for_journal
 from runbook.procedures.etcd.steps.outage import StartEtcd, StopEtcd
 from runbook.procedures.replay import replay
 from runbook.view.progress.activity import describe_activity, describe_phase, describe_uploads, explain_interruption
-from runbook.view.progress.layout import FoldedSteps, fold_steps
 from runbook.view.progress.listener import RunStart
 from runbook.view.progress.live import LiveView
 from runbook.view.progress.rows import Mark, StepRow
+from runbook.view.progress.table import FoldedSteps, fold_steps
 from runbook.view.progress.tracker import Tracker
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.sessions import PROCEDURE, RUN, Simulation, plan
@@ -190,7 +190,7 @@ def test_the_live_view_fits_the_terminal(size: tuple[int, int]) -> None:
 def test_a_view_that_fails_stops_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     live, _, out = open_view(plan(1))
     live.start(RunStart(plan(1), PROCEDURE, RUN))
-    everywhere(monkeypatch, "runbook.view.progress.layout.build_table", lambda *_: 1 / 0)
+    everywhere(monkeypatch, "runbook.view.progress.table.build_table", lambda *_: 1 / 0)
     live({"event": "step"})
     live.stop(None, replay([]))
     assert "(ZeroDivisionError)" in out.getvalue()

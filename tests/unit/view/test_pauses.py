@@ -16,7 +16,7 @@ from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.view import run_list, status
-from runbook.view.notify.events import EventDetector
+from runbook.view.notify.webhook_events import EventDetector
 from runbook.view.progress.activity import describe_phase
 from runbook.view.progress.tracker import Tracker
 from runbook.view.report import document, html, markdown, terminal

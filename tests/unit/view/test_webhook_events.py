@@ -10,7 +10,7 @@ import pytest
 
 from runbook.model.step import Effect
 from runbook.runs.journal import Line
-from runbook.view.notify.events import FORMAT, EventDetector, Notification
+from runbook.view.notify.webhook_events import FORMAT, EventDetector, Notification
 from tests.support.fake.sessions import PROCEDURE, Simulation, plan
 from tests.support.fake.sweep import no_checks
 

@@ -14,8 +14,8 @@ import pytest
 
 from runbook.model.webhook import Fault, SecretFrom, Webhook
 from runbook.view.notify import notifier, posting
-from runbook.view.notify.events import Notification
 from runbook.view.notify.posting import PostResult, post
+from runbook.view.notify.webhook_events import Notification
 from tests.support.waits import set_waits
 from tests.support.webhook_server import SECRET, WebhookServer, accepting, dripping, endless, refusing, serving, silent
 

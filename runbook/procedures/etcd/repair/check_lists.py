@@ -13,12 +13,12 @@ from runbook.checks.preflight.data_in_place import DataInPlace
 from runbook.checks.preflight.etcd_tools import NewerVersions
 from runbook.checks.preflight.host_locks import Locks, OtherJobs
 from runbook.checks.preflight.login_address import LoginAddress
+from runbook.checks.preflight.notify_secrets import Webhooks
 from runbook.checks.preflight.peer_network import PeerPorts
 from runbook.checks.preflight.services_start import ServicesStart
 from runbook.checks.preflight.sudo_records import SudoRecords
 from runbook.checks.preflight.tool_architecture import ToolArchitecture
 from runbook.checks.preflight.unlisted_members import MovesAlone
-from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.preflight.workspace_programs import WorkspacePrograms
 from runbook.checks.repair.certificates import MemberCertificates, Reissuable

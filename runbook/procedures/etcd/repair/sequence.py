@@ -37,7 +37,7 @@ from runbook.procedures.etcd.repair import (
 )
 from runbook.procedures.etcd.repair.base import RepairGroup
 from runbook.procedures.etcd.repair.frame import assemble_procedure, is_member_after_repair
-from runbook.procedures.etcd.repair.history import KeepHistory
+from runbook.procedures.etcd.repair.recent_deletion import KeepHistory
 from runbook.procedures.etcd.steps.prepare import CheckEverything
 from runbook.procedures.etcd.steps.verify import VerifyCluster
 lazy from runbook.procedures.etcd.repair.check_lists import REPAIR, REPAIRED, REVERT

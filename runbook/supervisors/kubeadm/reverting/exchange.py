@@ -19,7 +19,7 @@ from runbook.model.step import Action, Command, Probe, Result, Target, Upload, p
 from runbook.supervisors.kubeadm.reverting import rules
 from runbook.supervisors.kubeadm.reverting.change import Manifest, ManifestChange
 from runbook.supervisors.kubeadm.reverting.host import parse_files, read_files
-from runbook.supervisors.static_pods import edits, scripts
+from runbook.supervisors.static_pods import manifest_edits, scripts
 from runbook.supervisors.static_pods.supervisor import StaticPods
 
 STAGE_SCRIPT = load(__file__, "stage", "revert.STAGE")
@@ -98,7 +98,7 @@ def start_replaced(target: Target) -> list[Action]:
     """Start the stopped pods as they were, but never with force-new-cluster."""
 
     def mend(text: str) -> str:
-        return edits.mend_etcd(text) if Manifest(text).pod else text
+        return manifest_edits.mend_etcd(text) if Manifest(text).pod else text
 
     edit = edit_and_check(
         target, path_in_run_dir(target, f"{REPLACED}/etcd.yaml"), etcd_config.describe_mending(""), mend

@@ -34,7 +34,7 @@ from runbook.model.finding import Severity
 from runbook.model.plan import Recovery
 from runbook.model.step import Result
 from runbook.operate.late_rollback import rollback_source
-from runbook.procedures import kept_data
+from runbook.procedures import set_aside_data
 from runbook.stores.copying import on_host, shared_copy
 from runbook.survey.copies.deletions import find_deletions, with_deletions
 from runbook.survey.facts.etcd import ClusterFacts
@@ -349,7 +349,7 @@ def test_a_value_travels_once_and_is_still_compared_with_the_log(dead, host, tmp
 def set_aside(dead, host, monkeypatch):
     files = host.open_disk(dead.data).files
     hosts = SimpleNamespace(ask=lambda asked: {"m1": [files.ask(command) for command in asked["m1"]]})
-    monkeypatch.setattr(kept_data, "set_aside_data_dir", lambda _: str(dead.data))
+    monkeypatch.setattr(set_aside_data, "set_aside_data_dir", lambda _: str(dead.data))
     return rollback_source.read_set_aside_data(hosts, [target(dead.data)])
 
 

@@ -14,9 +14,9 @@ from enum import IntEnum
 
 from runbook.etcd_files.wal.requests import in_range
 from runbook.members.salvage.alignment import Stretch, max_revisions
+from runbook.members.salvage.bolt_pages import StoredEntry
 from runbook.members.salvage.database import DatabaseRemains
 from runbook.members.salvage.log import Condition, Gap, LoggedRequest, LoggedWrite, LogRemains
-from runbook.members.salvage.pages import StoredEntry
 from runbook.members.salvage.spans import ENDLESS, Span
 from runbook.members.salvage.values import Value
 

@@ -8,9 +8,9 @@ from runbook.model.recovery_url import snapshot_part
 from runbook.model.services import STATIC_POD, SYSTEMD
 from runbook.model.snapshot_url import is_store_reference
 from runbook.planfile import addresses
-from runbook.planfile.formats import check_object_name
 from runbook.planfile.problems import quote_value
 from runbook.planfile.rules import API_HOSTS, ETCD_RUNS_AS, NODES, SPEC, PathAndMessage, PlanView
+from runbook.planfile.value_formats import check_object_name
 
 CONTROL_PLANE_RUNS_AS = (*SPEC, "controlPlane", "runsAs")
 FRESH_HOSTS = (*SPEC, "restore", "freshHosts")
