@@ -170,12 +170,18 @@ def test_the_readme_begins_with_commands_that_can_be_pasted() -> None:
     assert list(find_command_lines(introduction)) == ["make demo", "make test", "pipx install --python python3.15 ."]
 
 
-def test_the_readme_previews_runs_and_resumes_a_valid_plan(tmp_path: Path) -> None:
+def test_the_readme_restores_and_reverts_with_a_valid_plan(tmp_path: Path) -> None:
     text = read("README.md")
     (plan,) = find_yaml_blocks(text)
     assert not list_problems(plan, tmp_path)
     verbs = [arguments[0] for line in find_command_lines(text) if (arguments := find_arguments(line, "runbook"))]
-    assert verbs == ["validate", "preview", "run", "resume"]
+    assert verbs == ["validate", "preview", "run", "resume", "history", "revert"]
+
+
+def test_the_readmes_revert_is_the_one_in_the_manual() -> None:
+    section = read("README.md").partition("## Undo a bad change")[2].partition("\n## ")[0]
+    history, revert = (line.replace("plan.yaml", "restore.yaml") for line in find_command_lines(section))
+    assert {history, revert} <= {line.strip() for line in find_command_lines(read("docs/undo.md"))}
 
 
 def test_the_readmes_dry_run_is_from_the_recorded_manual() -> None:
