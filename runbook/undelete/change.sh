@@ -3,6 +3,7 @@
 # A line of the list is `delete`, a path and the options; or a verb, a merge patch and its objects. For `manage`, UIDs
 # and their field managers take the place of the patch. For `observe`, a generation does, and the line waits until a
 # controller has seen that generation. `sweep` deletes after the rest. Arguments: the list, and kubectl with its flags.
+# The path of each deleted object is appended to a file beside the list.
 
 list=$1
 shift
@@ -36,7 +37,10 @@ insist() {
 }
 # The garbage collector may be faster.
 delete() {
-  said=$(printf '%s\n' "$input" | "$@" delete --raw "$argument" -f - 2>&1) && return
+  if said=$(printf '%s\n' "$input" | "$@" delete --raw "$argument" -f - 2>&1); then
+    printf '%s\n' "$argument" >>"$list.deleted"
+    return
+  fi
   case $said in *'Error from server (NotFound)'*) return 0 ;; esac
   printf '%s\n' "$said" >&2
   return 1

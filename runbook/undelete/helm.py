@@ -65,6 +65,12 @@ def release_of_record(key: bytes) -> Release | None:
     return parsed[0] if parsed else None
 
 
+def release_of_record_id(record: ObjectId) -> Release | None:
+    """Return the release whose record this is; None if the object has no such name."""
+    match = _RECORD_NAME.fullmatch(record.name)
+    return Release(record.namespace, match[1]) if match else None
+
+
 def release_of_object(body: Json) -> Release | None:
     """Return the release that has deployed an object; None if Helm has not."""
     annotations = field_at(body, ("metadata", "annotations")) or {}

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from functools import cached_property
+from typing import NamedTuple
 
 from runbook.base.errors import Refused
 from runbook.base.pasting import format_command
@@ -31,16 +32,25 @@ _CANNOT_GO_BACK = (note_ids.SIZE_KEPT, note_ids.VERSIONS_KEPT, note_ids.NOT_SCAL
 _RUN_BY_PEOPLE = (deployment_tools.HELM, "Terraform", "Pulumi", "kubectl", "runbook")
 """Any other writer of a record is a controller, which would deploy its own values again."""
 _KINDS_WITH_DATA = (*deletion_advice.DATA_KINDS.values(), "statefulsets")
+_SET_VALUES = "set the earlier values in your next `helm upgrade`"
+_SHOWS_VALUES = "This command shows the earlier values"
 _FLUX_LABEL = "helm.toolkit.fluxcd.io/name"
+
+
+class NewRevision(NamedTuple):
+    """A record that the run creates once the objects of its release are reverted."""
+
+    record: Record
+    superseded_keys: Sequence[bytes]
+    task: Sequence[str]
+    """If one of those objects is left alone after all: what that means, what to do, and a command."""
 
 
 @dataclass
 class HelmWork:
     """The records that the run creates, and what the responder must know."""
 
-    records: list[Record] = field(default_factory=list)
-    object_keys: set[bytes] = field(default_factory=set)
-    """The selected objects of the releases that get such a record."""
+    revisions: list[NewRevision] = field(default_factory=list)
     notes: list[ParcelNote] = field(default_factory=list)
 
 
@@ -145,6 +155,8 @@ class _ReleaseReverter:
             return
         elif newest.revision != upgrade.mistake.revision or newest.status not in (helm.DEPLOYED, "failed"):
             self._advise_on_later_state(upgrade)
+        elif not any(record.status == helm.DEPLOYED for record in upgrade.present):
+            self._advise_rollback(upgrade, "none of its revisions is deployed")
         elif obstacle := self._find_obstacle(upgrade):
             self._advise_rollback(upgrade, obstacle)
         else:
@@ -201,8 +213,12 @@ class _ReleaseReverter:
         superseded = [(old, helm.supersede(old)) for old in upgrade.present if old.status == helm.DEPLOYED]
         hooks = earlier.list_rollback_hooks()
 
-        self._work.records.append(record)
-        self._work.object_keys.update(self._objects_by_release.get(release, ()))
+        task = (
+            f"{_describe(release)} still has the bad values, because the run could not revert all of it",
+            f"{_SET_VALUES}. {_SHOWS_VALUES}",
+            _format_reading("values", upgrade),
+        )
+        self._work.revisions.append(NewRevision(record, [old.key for old, _ in superseded], task))
         for old, wanted in superseded:
             reverted = content.revert_fields(wanted, old.body, old.body, content.Circumstances())
             self._reversal.updates[old.key] = Versions(wanted, old.body, reverted.request, reverted.changed)
@@ -234,12 +250,12 @@ class _ReleaseReverter:
             )
         else:
             why = f"its newest revision is {newest.revision} ({newest.status}), and a revert would undo that too"
-            self._advise_values(upgrade, why, "set the earlier values in your next `helm upgrade`")
+            self._advise_values(upgrade, why, _SET_VALUES)
 
     def _advise_rollback(self, upgrade: _Upgrade, why: str, when: str = "") -> None:
         """Advise `helm rollback`, unless that may erase data, because it deletes what the upgrade has created."""
         if self._may_rollback_erase_data(upgrade):
-            self._advise_values(upgrade, why, f"{when}set the earlier values in your next `helm upgrade`")
+            self._advise_values(upgrade, why, f"{when}{_SET_VALUES}")
             return
         do = (
             f"{when}let Helm go back. That overwrites all objects of the release, and deletes those that the upgrade "
@@ -274,7 +290,7 @@ class _ReleaseReverter:
         return releases.union(map(helm.release_of_object, with_data))
 
     def _advise_values(self, upgrade: _Upgrade, why: str, do: str) -> None:
-        self._add_task(upgrade, why, f"{do}. This command shows the earlier values", _format_reading("values", upgrade))
+        self._add_task(upgrade, why, f"{do}. {_SHOWS_VALUES}", _format_reading("values", upgrade))
 
     def _add_task(self, upgrade: _Upgrade, why: str, do: str, command: str) -> None:
         saw = f"{_describe(upgrade.release)} still has the bad values, because {why}"

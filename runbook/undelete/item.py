@@ -114,8 +114,10 @@ class ParcelItem:
     """For such a StatefulSet: the revisions that its pods had before the mistake."""
     mistaken_revisions: list[str] = field(default_factory=list)
     """For such a StatefulSet: the revisions that have a template of the mistake."""
-    is_in_reverted_release: bool = False
-    """It belongs to a Helm release to which the run adds a revision."""
+    is_helm_revision: bool = False
+    """It is the record that a revert adds to a release, but only once the release's objects are reverted."""
+    task_without_revision: list[str] = field(default_factory=list)
+    """For the record that such a revision supersedes: what to report, to do and to type without that revision."""
     over_limit: bool = False
     """For a claim: it must be bound before a LimitRange comes back."""
     ready_for: int = 0

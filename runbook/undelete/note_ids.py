@@ -19,6 +19,7 @@ KEPT_VALUES = (NOT_SCALED_DOWN, POLICY_KEPT, SIZE_KEPT, VERSIONS_KEPT, REPLICAS_
 """The result repeats these. The note about brakes has a command, so it is a task anyway."""
 UNATTRIBUTED = "unattributed"
 HELM_TASK = "helm-task"
+DELETED_PODS = "deleted-pods"
 GITOPS = "gitops"
 MISTAKE_RETURNS = "mistake-returns"
 

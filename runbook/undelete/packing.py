@@ -143,9 +143,9 @@ class ParcelBuilder:
             self._pack(deletion.metadata, key, pods.built[key], pods, part=True)
         return items
 
-    def add_new(self, key: bytes, body: Json) -> None:
+    def add_new(self, key: bytes, body: Json) -> ParcelItem:
         """Add an object that no source has."""
-        self._pack(DeletionMetadata([]), key, body, rollouts.Rollouts(()), part=False)
+        return self._pack(DeletionMetadata([]), key, body, rollouts.Rollouts(()), part=False)
 
     def note_left_out(self, reason: str, keys: Iterable[bytes]) -> None:
         """Name further objects in the note for this reason."""

@@ -21,6 +21,7 @@ A revert adds the following. Each object that it updates has a line for the upda
 
 APPLIED is kubectl's last applied configuration, which `kubectl replace` would overwrite, so it is set afterwards. If
 kubectl cannot set it either, APPLIED is `inside`, and the whole object is sent to its PATH in the API.
+The lines of a Helm record end with a further WORD. That is the new revision, before which the record is not superseded.
 """
 
 from __future__ import annotations
@@ -107,8 +108,13 @@ class Packer:
             self._write_line("status", item.script_name, compact_json(request).removeprefix('{"metadata":{"uid":"'))
             self._needs.append(f"needs\tstatus\t{item.script_name}")
 
-    def add_update(self, item: ParcelItem, request: tuple[Json, str], replaced: tuple[Json, str]) -> None:
-        """Add an object that exists. Each version has its path in the API."""
+    def add_update(
+        self, item: ParcelItem, request: tuple[Json, str], replaced: tuple[Json, str], successor: str = ""
+    ) -> None:
+        """Add an object that exists. Each version has its path in the API.
+
+        ``successor`` is the word of an object that the run must have created before this update.
+        """
         self.items[item.id] = item
         word = "/".join((item.id.kind.partition(".")[0], item.id.namespace, item.id.name, item.uid))
         for tag, (body, path) in ((REVERT, request), (PUT_BACK, replaced)):
@@ -116,7 +122,7 @@ class Packer:
                 columns = (compact_json(with_last_applied(body, None)), compact_json(applied))
             else:
                 columns = (compact_json(body), INSIDE if field_at(body, LAST_APPLIED) else "")
-            self._write_line(tag, word, str(int(item.wave)), *columns, path)
+            self._write_line(tag, word, str(int(item.wave)), *columns, path, *filter(None, [successor]))
 
     def add_summary(self, summary: Json) -> None:
         """Add the summary of a revert."""

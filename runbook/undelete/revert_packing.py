@@ -44,15 +44,20 @@ def build_parcel(
     builder = ParcelBuilder(read, keys, partial=partial, change_volume=erasure.retain_volume)
     helm_work = revert_releases(reversal, states, read)
     created = _pack_deleted(builder, reversal, states, read)
-    for record in helm_work.records:
-        builder.add_new(record.key, record.body)
+    successors: dict[bytes, str] = {}
+    tasks: dict[bytes, Sequence[str]] = {}
+    for record, superseded_keys, task in helm_work.revisions:
+        item = builder.add_new(record.key, record.body)
+        item.is_helm_revision = True
         created.append(record.key)
+        successors |= dict.fromkeys(superseded_keys, item.script_name)
+        tasks |= dict.fromkeys(superseded_keys, task)
     for reason, left_out in reversal.left_out.items():
         builder.note_left_out(reason, left_out)
     mistaken_revisions = MistakenRevisions(states, read)
     for key in sorted(reversal.updates, key=lambda key: wave_of(kind_of(key)).place):
-        item = _pack_update(builder.packer, key, reversal.updates[key])
-        item.is_in_reverted_release = key in helm_work.object_keys
+        item = _pack_update(builder.packer, key, reversal.updates[key], successors.get(key, ""))
+        item.task_without_revision = list(tasks.get(key, ()))
         if item.may_have_stuck_pods:
             item.mistaken_revisions = mistaken_revisions.find(key)
     for key, conflict in reversal.conflicts.items():
@@ -80,7 +85,7 @@ def _pack_deleted(
     return [key for key in builder.list_created_keys() if key in reversal.deleted or key not in states.now.live]
 
 
-def _pack_update(packer: Packer, key: bytes, versions: Versions) -> ParcelItem:
+def _pack_update(packer: Packer, key: bytes, versions: Versions, successor: str) -> ParcelItem:
     wanted = versions.wanted
     now = versions.now
     request = versions.request
@@ -95,7 +100,7 @@ def _pack_update(packer: Packer, key: bytes, versions: Versions) -> ParcelItem:
     if managers.is_pending(request):
         item.managers = packer.add_managers(managers.managers_of(wanted))
         item.replaced_managers = packer.add_managers(managers.managers_of(now))
-    packer.add_update(item, (request, _path_of(key, request)), (now, _path_of(key, now)))
+    packer.add_update(item, (request, _path_of(key, request)), (now, _path_of(key, now)), successor)
     return item
 
 

@@ -107,7 +107,7 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
         case Purpose.DELETION:
             return [object_scope, *claims, *aggregated]
         case Purpose.BASE:
-            return [object_scope, *volumes] if is_base else []
+            return [object_scope, *volumes] if is_base and not item.is_helm_revision else []
         case Purpose.ACCOUNTS:
             return [Scope(SERVICE_ACCOUNT, namespace, in_full=True)] if item.additions else []
         case Purpose.REST:

@@ -44,8 +44,12 @@ class SourceComparison:
 def compare(
     view: ClusterObjects, items: Iterable[ParcelItem], ask: cluster_objects.Ask, target: Target
 ) -> SourceComparison:
-    """Read these objects page by page. Parts are their controllers' to change. Raises ParseError."""
-    unseen = {item.id: item for item in items if not item.part}
+    """Read these objects page by page. Raises ParseError.
+
+    Parts are their controllers' to change. A Helm revision that the run has not added is a task, and is not missing.
+    """
+    withheld = {item.id for item in view.items if item.is_helm_revision and item.script_name not in view.created}
+    unseen = {item.id: item for item in items if not (item.part or item.id in withheld)}
     comparison = SourceComparison()
     replaced_uids = {item.uid for item in view.items if item.script_name in view.created}
     owner_uids: dict[str, set[str]] = {}

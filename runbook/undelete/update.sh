@@ -2,7 +2,7 @@
 #
 # Arguments: the run's directory, the tag `revert` or `put-back`, the list of work or "" for the requests in objects.gz,
 # and kubectl with its flags. A line is as in objects.gz; see parcel.py. A refusal is no failure here, because the next
-# look at the objects shows what is left.
+# look at the objects shows what is left. An update that waits for a successor is sent only from a list of work.
 # shellcheck disable=SC2016 # the dollar signs are awk's
 : from update_records.sh records
 : from must.sh must
@@ -49,7 +49,7 @@ replace_each() {
 records "$tag" | must cut -f 1 >update.done
 if [ -n "$list" ]; then must cat -- "$list"; else must gzip -dc objects.gz; fi | awk -F '\t' -v tag="$tag" '
   BEGIN { while ((getline <"update.done") > 0) done[$1] }
-  $1 == tag && !($2 in done) { print $3 FS $5 FS $2 FS $6 FS $4 }' >update.open || exit
+  $1 == tag && !($2 in done) && $7 == "" { print $3 FS $5 FS $2 FS $6 FS $4 }' >update.open || exit
 for wave in $(must cut -f 1 update.open | must uniq); do
   awk -F '\t' -v wave="$wave" '$1 == wave && $2 != "inside" { print $5 }' update.open >update.wave || exit
   send "$tag" 100 "$@" replace --validate=false --field-manager=runbook -o "$printed"'{@}{"\tend\n"}'

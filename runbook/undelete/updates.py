@@ -12,10 +12,10 @@ from typing import NamedTuple
 from runbook.base.untrusted import ParseError
 from runbook.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 from runbook.etcd_files.objects.decoding import Json
-from runbook.undelete import managers
+from runbook.undelete import helm, managers
 from runbook.undelete.content import Reverted, overlay_change, revert_fields
 from runbook.undelete.item import ObjectId, id_of, last_applied, list_briefly, with_last_applied
-from runbook.undelete.parcel import INSIDE, NEXT_PAGE, PUT_BACK, REVERT, compact_json
+from runbook.undelete.parcel import INSIDE, NEXT_PAGE, PUT_BACK, REVERT, ObjectForm, compact_json
 
 
 class UpdateState(Enum):
@@ -28,10 +28,11 @@ class UpdateState(Enum):
 
 
 class _Line(NamedTuple):
-    """The last two columns of a version's line in the parcel. A parcel of 0.10.0 has no ``path``."""
+    """The last columns of a version's line in the parcel. A parcel of 0.10.0 has no ``path``."""
 
     applied: str = ""
     path: str = ""
+    successor: str = ""
 
 
 @dataclass
@@ -47,6 +48,8 @@ class Update:
     """What the API server has made of the request; {} if there is no record of that."""
     live: Json = field(default_factory=dict, repr=False)
     lines: dict[str, _Line] = field(default_factory=dict, repr=False)
+    awaited: str = ""
+    """For a Helm record: the word of the revision that supersedes it, as long as the run has not created that."""
 
     @property
     def id(self) -> ObjectId:
@@ -110,6 +113,7 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
     """Parse the lines of a parcel, or the output of ``look_updates.sh``. Raises ParseError."""
     updates: dict[str, Update] = {}
     written = {}
+    created = set()
     live: dict[ObjectId, Json] = {}
     try:
         for line in filter(None, lines):
@@ -118,6 +122,8 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
                 _parse_version(updates, tag, *fields)
             elif tag == "written":
                 written[fields[0]] = json.loads(fields[1])
+            elif tag == "created":
+                created.add(fields[0])
             elif tag == "live":
                 live |= parse_live_objects(fields[0])
             elif tag != NEXT_PAGE:
@@ -127,6 +133,8 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
     for update in updates.values():
         update.written = written.get(update.word, {})
         update.live = live.get(update.id, {})
+        successor = update.lines[REVERT].successor
+        update.awaited = "" if successor in created else successor
     return list(updates.values())
 
 
@@ -151,13 +159,34 @@ def parse_live_objects(text: str) -> Mapping[ObjectId, Json]:
 
 def format_work(look: str) -> str:
     """Return the list for ``update.sh``, with a new request for each object that is no conflict."""
-    pending = [update for update in parse_updates(look.split("\n")) if update.find_state() is UpdateState.PENDING]
+    pending = select_pending(parse_updates(look.split("\n")))
     return "".join(_format_line(REVERT, update, update.renewal.request) for update in pending)
+
+
+def format_helm_work(look: str, *, partial: bool) -> str:
+    """Return the list for ``create.sh``, with the new revision of each release whose objects are all reverted."""
+    open_updates = parse_updates(look.split("\n"))
+    unfinished = (update for update in open_updates if update.find_state() is not UpdateState.DONE)
+    revisions = {}
+    blocked_releases = set()
+    for update in unfinished:
+        if not update.awaited:
+            blocked_releases.update(map(helm.release_of_object, (update.request, update.replaced)))
+        elif update.find_state() is UpdateState.PENDING:
+            revisions[update.awaited] = helm.release_of_record_id(update.id)
+    wave = "helm?" if partial else "helm"
+    due = (word for word, release in revisions.items() if release not in blocked_releases)
+    return "".join(f"{wave}\t{word}\t{ObjectForm.EXACT}\n" for word in due)
+
+
+def select_pending(updates: Iterable[Update]) -> Iterator[Update]:
+    """Yield the updates that are to be sent now."""
+    return (update for update in updates if not update.awaited and update.find_state() is UpdateState.PENDING)
 
 
 def format_undo_work(look: str) -> str:
     """Return the list that puts the replaced values back."""
-    pending = select_for_undo(parse_updates(look.split("\n")), UpdateState.PENDING)
+    pending = select_for_undo(parse_updates(look.split("\n")))
     return "".join(_format_line(PUT_BACK, update, update.undo.request) for update in pending)
 
 
@@ -167,14 +196,14 @@ def format_left_alone(look: str) -> str:
     return "".join(f"{line}\n" for line in (list_briefly(names), *names))
 
 
-def select_for_undo(updates: Iterable[Update], state: UpdateState) -> Iterator[Update]:
+def select_for_undo(updates: Iterable[Update], state: UpdateState = UpdateState.PENDING) -> Iterator[Update]:
     """Yield the updates whose undo has this state."""
     return (update for update in updates if update.find_undo_state() is state)
 
 
 def _format_line(tag: str, update: Update, request: Json) -> str:
     """Return a line for ``update.sh``. That script takes the last applied configuration from the parcel, if it can."""
-    applied, path = update.lines.get(tag, _Line())
+    applied, path, _ = update.lines.get(tag, _Line())
     if field_at(request, LAST_APPLIED):
         is_in_parcel = applied not in ("", INSIDE) and json.loads(applied) == last_applied(request)
     else:

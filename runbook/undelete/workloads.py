@@ -6,12 +6,16 @@ is ``processReplica`` in Kubernetes' pkg/controller/statefulset/stateful_set_con
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from runbook.cluster.commands import path_in_run_dir
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
+from runbook.hosts.commands import read_only_command
+from runbook.model.step import Command, Target
 from runbook.undelete import work
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.item import (
@@ -19,14 +23,17 @@ from runbook.undelete.item import (
     POD,
     ROLLING_KINDS,
     UPDATE,
+    ObjectId,
     ParcelItem,
     controller_of,
     count_available,
     count_outdated,
 )
 from runbook.undelete.parcel import compact_json
+from runbook.undelete.scopes import Purpose
 
 _TEMPLATE = ("spec", "template")
+_POD_PATH = re.compile(r"(?m)^/api/v1/namespaces/([^/\s]+)/pods/([^/\s]+)\n")
 _MAX_AWAITED = 8
 """The run waits for so many StatefulSets. A controller that has reached the last ones has reached the others too."""
 
@@ -137,6 +144,17 @@ def stuck_pod_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:
         options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": {"uid": pod.uid}}
         path = view.served[POD].path(pod.id.namespace, pod.id.name)
         yield work.ScriptChange(pod.id, f"delete\t{path}\t{compact_json(options)}\n")
+
+
+def look_at_deleted_pods(target: Target) -> Command:
+    """Return the question for the pods that the run has deleted, in all its attempts."""
+    record = path_in_run_dir(target, f"{Purpose.STUCK_PODS}.work.deleted")
+    return read_only_command("sh", "-c", '[ ! -e "$1" ] || cat -- "$1"', "sh", record)
+
+
+def parse_deleted_pods(text: str) -> list[ObjectId]:
+    """Parse the answer to that question. A line that a power cut has torn is left out."""
+    return sorted({ObjectId(POD, *names) for names in _POD_PATH.findall(text)})
 
 
 def _find_position(pod: LiveObject, stateful_set: LiveObject) -> int:

@@ -19,6 +19,7 @@ from tests.lab.repairkit import on
 from tests.support.bad_sync import GOOD_PASSWORD, SyncedTeam
 from tests.support.driver.lab import LabDriver
 from tests.support.ledger import Ledger
+from tests.unit.undelete.test_helm import MARKS, make_chart, make_record
 
 pytestmark = [
     *(pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)),
@@ -195,6 +196,39 @@ def test_a_change_after_the_question_is_kept_and_a_new_status_is_no_change(
     assert state.pop("object-11")["data"] == {"version": "good", "edited": "after the question"}
     assert state == {name: body for name, body in good.items() if name not in (EDITED, "object-11")}
     assert list_not_back(responder) == [f"configmap/{team.name}/{EDITED}"]
+
+
+def test_helm_gets_its_revision_only_if_all_objects_of_the_release_are_reverted(
+    responder: LabDriver, team: SyncedTeam
+) -> None:
+    def write(verb: str, *bodies: dict) -> None:
+        for body in bodies:
+            body["metadata"] = {name: body["metadata"].get(name) for name in ("name", "labels", "annotations")}
+            if body["metadata"]["annotations"]:
+                body["metadata"]["annotations"] = {**MARKS["annotations"], "meta.helm.sh/release-namespace": team.name}
+        team(verb, "--field-manager=helm", "-f-", input="\n".join(map(json.dumps, bodies)))
+
+    def list_statuses() -> list[str]:
+        return team("get", "secrets", "-lowner=helm", "-ojsonpath={.items[*].metadata.labels.status}").split()
+
+    write("create", *make_chart("good")[:2], make_record(1, "deployed", "good"))
+    before = read_revision(responder)
+    write("create", make_record(2, "deployed", "bad"))
+    write("replace", *make_chart("bad")[:2], make_record(1, "superseded", "good"))
+    command = ("revert", "-n", team.name, "--to", before, *responder.logins(), "--yes")
+
+    run(responder, *command)
+    assert list_statuses() == ["superseded", "superseded", "deployed"]
+    run(responder, "rollback")
+    assert list_statuses() == ["superseded", "deployed"]
+
+    def meddle() -> None:
+        team("patch", "configmap/prices", "-p", json.dumps({"data": {"value": "third"}}))
+
+    done = responder.during(command, lambda line: line.get("step") == "LockHosts", meddle, code=7)
+    assert list_statuses() == ["superseded", "deployed"]
+    assert "prices (data.value)" in " ".join((done.stderr + done.stdout).split())
+    assert "helm get values shop --revision 1" in done.stderr + done.stdout
 
 
 def test_an_immutable_object_blocks_and_partial_works_after_a_compaction(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 
 from runbook.base.text import plural
@@ -19,11 +19,22 @@ from runbook.model.finding import PARTIAL_PASSES, TASK, Finding, Rank
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.undelete import cluster_objects, managers, note_ids, parcel, rehearsal, source_comparison, updates, work
+from runbook.undelete import (
+    cluster_objects,
+    managers,
+    note_ids,
+    parcel,
+    rehearsal,
+    source_comparison,
+    updates,
+    work,
+    workloads,
+)
 from runbook.undelete.cluster_objects import ClusterObjects
 from runbook.undelete.content import content_digest
 from runbook.undelete.deletion_advice import advise_on_refused
 from runbook.undelete.item import CONFLICT, ObjectId, ParcelItem, id_of, list_briefly
+from runbook.undelete.merging import format_path
 from runbook.undelete.rehearsal import Rehearsal
 from runbook.undelete.scopes import Purpose
 
@@ -143,9 +154,17 @@ class _Outcome(Enum):
     REPEATED = auto()
     """It was reverted, and has the replaced content again."""
     DIFFERS = auto()
+    NOT_SUPERSEDED = auto()
+    """It is a Helm record, and its release has not got a new revision."""
 
 
-_Outcomes = Mapping[_Outcome, Sequence[ParcelItem]]
+@dataclass(frozen=True)
+class _Outcomes:
+    items: Mapping[_Outcome, Sequence[ParcelItem]]
+    deleted_pods: Sequence[ObjectId]
+
+    def of(self, *outcomes: _Outcome) -> list[ParcelItem]:
+        return [item for outcome in outcomes for item in self.items.get(outcome, ())]
 
 
 class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
@@ -162,33 +181,39 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
         return bool(cluster_objects.revert_entries(plan))
 
     def host_commands(self, target: Target) -> Sequence[Command]:
-        """Ask for the items, and for the updates that the run has not made."""
+        """Ask for the items, for the updates that the run has not made, and for the pods that it has deleted."""
         if not _is_asked(target):
             return ()
         return [
             cluster_objects.look_at_run(target, Purpose.UPDATED),
             cluster_objects.look_at_updates(target, parcel.REVERT),
+            workloads.look_at_deleted_pods(target),
         ]
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> _Outcomes | ParseError:
         """Read the objects page by page."""
         target = cluster_objects.host_of(plan, inputs)
-        listing, open_updates = answers[target.name]
+        listing, open_updates, deleted_pods = answers[target.name]
         outcomes = defaultdict(list)
+
+        def note_outcome(item: ParcelItem, live: Json) -> None:
+            update = unwritten.get(item.id)
+            outcomes[_find_outcome(item, live, update)].append(_with_conflicting_fields(item, update))
+
         try:
             cluster = cluster_objects.parse_objects(cluster_objects.require_output(listing))
             lines = cluster_objects.require_output(open_updates).split("\n")
-            unwritten = {update.id for update in updates.parse_updates(lines)}
+            unwritten = {update.id: update for update in updates.parse_updates(lines)}
             unseen = {item.id: item for item in cluster.items}
             for _, path in source_comparison.find_lists(cluster, cluster.items):
                 for body in cluster_objects.list_objects(cluster_objects.asker_for(hosts, target), target, path):
                     if item := unseen.pop(id_of(body), None):
-                        outcomes[_find_outcome(item, body, is_written=item.id not in unwritten)].append(item)
+                        note_outcome(item, body)
         except ParseError as error:
             return error
         for item in unseen.values():
-            outcomes[_find_outcome(item, {}, is_written=item.id not in unwritten)].append(item)
-        return outcomes
+            note_outcome(item, {})
+        return _Outcomes(outcomes, workloads.parse_deleted_pods(deleted_pods.out))
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Count the reverted objects, and name all others."""
@@ -196,7 +221,7 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
         if isinstance(outcomes, ParseError):
             yield self.blocks("", f"cannot list the objects: {outcomes}", CHECK_AND_RESUME)
             return
-        reverted = [*outcomes.get(_Outcome.REVERTED, ()), *outcomes.get(_Outcome.UNMANAGED, ())]
+        reverted = outcomes.of(_Outcome.REVERTED, _Outcome.UNMANAGED)
         data = {"reverted": len(reverted), "names": [str(item.id) for item in reverted[:MAX_JOURNALLED_NAMES]]}
         yield self.ok("", f"this run has reverted {plural(len(reverted), 'object')}", data)
         reports = {
@@ -208,7 +233,7 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
             _Outcome.REFUSED: (
                 self.warns if cluster_objects.is_partial(plan) else self.blocks,
                 "the API server has refused the earlier version of these objects",
-                advise_on_refused(item.id for item in outcomes.get(_Outcome.REFUSED, ())),
+                advise_on_refused(item.id for item in outcomes.of(_Outcome.REFUSED)),
             ),
             _Outcome.REPEATED: (
                 self.blocks,
@@ -227,21 +252,32 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
             ),
         }
         for outcome, (report, saw, do) in reports.items():
-            if names := [item.id for item in outcomes.get(outcome, ())]:
-                yield with_names(report("", f"{saw}: {list_briefly(names)}", do), names)
-        left_alone = [*outcomes.get(_Outcome.CONFLICT, ()), *outcomes.get(_Outcome.REFUSED, ())]
-        if of_releases := list_briefly(item.id for item in left_alone if item.is_in_reverted_release):
-            saw = f"Helm has the earlier values again, but these objects of its release do not: {of_releases}"
-            do = "the next `helm upgrade` tries to change them, so give it values that fit these objects"
-            yield self.warns("", saw, do, {TASK: [f"{saw}; {do}", ""]})
+            if items := outcomes.of(outcome):
+                names = [item.id for item in items]
+                listing = list_briefly(map(_describe_conflict, items) if outcome is _Outcome.CONFLICT else names)
+                yield with_names(report("", f"{saw}: {listing}", do), names)
+        for saw, do, command in (item.task_without_revision for item in outcomes.of(_Outcome.NOT_SUPERSEDED)):
+            yield self.warns("", saw, f"{do}: {command}", {TASK: [f"{saw}; {do}", command]})
+        if pods := outcomes.deleted_pods:
+            saw = f"this run has deleted these unready pods, which had the mistake's template: {list_briefly(pods)}"
+            yield self.ok("", saw, _list_names(note_ids.DELETED_PODS, pods))
 
 
-def _find_outcome(item: ParcelItem, live: Json, *, is_written: bool) -> _Outcome:
+def _with_conflicting_fields(item: ParcelItem, unwritten: updates.Update | None) -> ParcelItem:
+    """Add the fields in which an object has become a conflict after the question."""
+    if not (unwritten and unwritten.live):
+        return item
+    return replace(item, conflicting_fields=[format_path(path) for path in unwritten.renewal.conflicts])
+
+
+def _find_outcome(item: ParcelItem, live: Json, unwritten: updates.Update | None) -> _Outcome:
     content = content_digest(live, item.paths) if live else ""
     if content == item.content:
         return _Outcome.UNMANAGED if item.managers and managers.is_pending(live) else _Outcome.REVERTED
     if item.change == CONFLICT:
         return _Outcome.CONFLICT
-    if content == item.replaced_content:
-        return _Outcome.REPEATED if is_written else _Outcome.REFUSED
-    return _Outcome.DIFFERS if is_written else _Outcome.CONFLICT
+    if content != item.replaced_content:
+        return _Outcome.CONFLICT if unwritten else _Outcome.DIFFERS
+    if not unwritten:
+        return _Outcome.REPEATED
+    return _Outcome.NOT_SUPERSEDED if unwritten.awaited else _Outcome.REFUSED

@@ -21,6 +21,8 @@ def _list_outcomes(finding: Finding) -> Iterator[tuple[str, str]]:
     outcome_by_key = {NOT_BACK: "not as before"}
     if finding.check == check_ids.UNDELETED:
         outcome_by_key["uids"] = "created"
+    elif finding.data.get("about") == note_ids.DELETED_PODS:
+        outcome_by_key["names"] = "deleted"
     elif finding.check == check_ids.REVERTED:
         outcome_by_key["names"] = "updated"
     elif finding.data.get("about") in (note_ids.NEW, note_ids.NEW_WITH_DATA):

@@ -3,13 +3,20 @@
 import base64
 import gzip
 import json
+from dataclasses import replace
 
 import pytest
 
+from runbook.checks.undelete.afterwards import Undeleted
+from runbook.checks.undelete.reverts import Reverted
+from runbook.model.finding import TASK
+from runbook.model.step import Result
 from runbook.undelete import note_ids, parcel, updates
+from runbook.undelete.cluster_objects import LOOK_UPDATES
+from runbook.undelete.scopes import Purpose
 from runbook.view.preview.reverted_fields import _format_updates
 from tests.support.deleted_shop import SHOP, make_object
-from tests.unit.undelete.test_revert import find_note, list_work, mark_revision, select
+from tests.unit.undelete.test_revert import OLD_DATA, build_plan, find_note, list_work, mark_revision, select
 
 MARKS = {"annotations": {"meta.helm.sh/release-name": "shop", "meta.helm.sh/release-namespace": "shop"}}
 HOOK = {"kind": "Job", "name": "migrate-back", "events": ["pre-rollback"]}
@@ -41,6 +48,10 @@ def make_record(revision, status, value, *, kind="Secret", manager="Helm", hooks
 def decode(record):
     text = record["data"]["release"]
     return json.loads(gzip.decompress(base64.b64decode(base64.b64decode(text) if record["kind"] == "Secret" else text)))
+
+
+BAD_RECORD = make_record(2, "deployed", "bad")
+NEW_RECORD = "v1/Secret/shop/sh.helm.release.v1.shop.v3"
 
 
 def upgrade(world, *, ends_as="deployed", size="1Gi", **record):
@@ -159,10 +170,60 @@ def test_the_rollback_hooks_are_named(world):
     assert task.saw.endswith(": job/migrate-back")
 
 
-def test_the_verification_can_tell_which_objects_the_new_revision_covers(world):
+def look_at_updates(packed, *live, written=(), created=()):
+    """Return what ``look_updates.sh`` prints once the objects with the ``written`` names are reverted."""
+    lines = [line for line in parcel.read_update_lines(packed) if line.split("/")[2] not in written]
+    lines += [f"created\t{word}\n" for word in created]
+    return "".join([*lines, f"live\t{json.dumps({'kind': 'List', 'items': live})}\n"])
+
+
+def list_words(work):
+    return [line.split("\t")[1] for line in work.splitlines()]
+
+
+def test_the_revision_is_added_after_the_objects_and_before_the_bad_one_is_superseded(world):
     before, through = upgrade(world)
-    items = parcel.read_changed_items(select(world, before, through=through))
-    assert {item.id.name for item in items if item.is_in_reverted_release} == {"prices", "texts"}
+    packed = select(world, before, through=through)
+    assert Purpose.BASE not in parcel.read_purposes(packed)
+
+    look = look_at_updates(packed, BAD_RECORD, written=("prices", "texts"))
+    assert list_words(updates.format_helm_work(look, partial=False)) == [NEW_RECORD]
+    assert updates.format_work(look) == ""
+
+    look = look_at_updates(packed, BAD_RECORD, written=("prices", "texts"), created=[NEW_RECORD])
+    assert updates.format_helm_work(look, partial=False) == ""
+    assert list_words(updates.format_work(look)) == ["Secret/shop/sh.helm.release.v1.shop.v2/record-2"]
+
+
+@pytest.mark.parametrize(
+    ("value", "record", "added"),
+    [
+        pytest.param("third", BAD_RECORD, [], id="an object has become a conflict"),
+        pytest.param("bad", BAD_RECORD, [], id="the API server refuses an object"),
+        pytest.param("good", BAD_RECORD, [NEW_RECORD], id="somebody has corrected an object"),
+        pytest.param("good", make_record(2, "uninstalling", "bad"), [], id="Helm has begun other work"),
+    ],
+)
+def test_the_revision_depends_on_what_has_happened_since_the_question(world, value, record, added):
+    before, through = upgrade(world)
+    look = look_at_updates(select(world, before, through=through), make_chart(value)[0], record, written=("texts",))
+    assert list_words(updates.format_helm_work(look, partial=False)) == added
+
+
+def test_a_task_takes_the_place_of_the_revision_after_a_late_conflict_whose_field_is_named(world, monkeypatch):
+    before, through = upgrade(world)
+    world.packed = select(world, before, through=through)
+    world.created = {}
+    plan = replace(build_plan("namespace/shop", OLD_DATA), deleted_objects=world.packed)
+    world.put(prices := make_chart("third")[0], make_chart("good")[1])
+    look = Result(0, look_at_updates(world.packed, prices, BAD_RECORD, written=("texts",)))
+    answer = world.answer
+    monkeypatch.setattr(world, "answer", lambda asked: look if LOOK_UPDATES in asked.argv else answer(asked))
+
+    findings = [*world.judged(Undeleted(), plan), *world.judged(Reverted(), plan)]
+    (conflict,) = (finding for finding in findings if finding.is_blocking)
+    assert conflict.saw.endswith(": configmap/shop/prices (data.value)")
+    assert [finding.data[TASK][1] for finding in findings if TASK in finding.data] == [GET_VALUES]
 
 
 BOOK = make_object("Book", "db", MARKS)

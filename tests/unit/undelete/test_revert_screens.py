@@ -12,6 +12,7 @@ from runbook.model.step import RunInputs
 from runbook.operate.undelete import deleted_objects
 from runbook.procedures.registry import procedure_for_plan
 from runbook.runs.run_history import RunHistory
+from runbook.undelete.note_ids import DELETED_PODS
 from runbook.view.preview import repair as repair_view
 from runbook.view.progress.tracker import Tracker
 from runbook.view.report.objects import list_objects
@@ -51,6 +52,7 @@ def test_the_report_lists_every_object_with_its_outcome():
         Finding(check_ids.UNDELETED, "", Severity.OK, "", data={"uids": {"configmap/shop/orders": "1"}}),
         Finding(check_ids.REVERTED, "", Severity.OK, "", data={"names": ["configmap/shop/prices"]}),
         Finding(check_ids.REVERTED, "", Severity.BLOCKS, "", data={NOT_BACK: ["configmap/shop/texts"]}),
+        Finding(check_ids.REVERTED, "", Severity.OK, "", data={"about": DELETED_PODS, "names": ["pod/shop/db-0"]}),
     ]
     history = RunHistory({}, lines=[{"event": "finding", **vars(finding)} for finding in findings])
-    assert [entry["outcome"] for entry in list_objects(history)] == ["created", "updated", "not as before"]
+    assert [entry["outcome"] for entry in list_objects(history)] == ["created", "updated", "not as before", "deleted"]

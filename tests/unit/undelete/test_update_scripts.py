@@ -2,12 +2,15 @@
 
 import gzip
 import json
+import subprocess
+from pathlib import Path
 
 from runbook.etcd_files.objects.cleaning import LAST_APPLIED
 from runbook.model.sequels import ask_one
 from runbook.model.step import Result, RunInputs
-from runbook.undelete import cluster_objects, parcel, updates
+from runbook.undelete import cluster_objects, parcel, updates, workloads
 from runbook.undelete.item import ParcelItem, id_of
+from runbook.undelete.scopes import Purpose
 from tests.support.deleted_shop import PLAN, make_object
 from tests.unit.undelete.test_scripts import run
 
@@ -44,6 +47,35 @@ def test_a_configuration_that_kubectl_cannot_set_is_sent_inside_its_object(tmp_p
     assert run(cluster_objects.UPDATE, tmp_path, parcel.REVERT, "", *kubectl).returncode == 0
     (record,) = tmp_path.glob("revert.written.*")
     assert json.loads(gzip.decompress(record.read_bytes()).split(b"\t")[1]) == body
+
+
+def test_an_update_waits_until_the_run_has_created_its_successor(tmp_path):
+    body = make_object("Secret", "sh.helm.release.v1.shop.v2")
+    successor = "v1/Secret/shop/sh.helm.release.v1.shop.v3"
+    packer = parcel.Packer()
+    packer.add_update(ParcelItem(id_of(body), "v1", 1), (body, "/api/old"), (body, "/api/old"), successor)
+    (tmp_path / parcel.FILE).write_bytes(packer.finish())
+
+    def find_awaited():
+        look = run(cluster_objects.LOOK_UPDATES, tmp_path, parcel.REVERT, "1", "sh", "-c", "cat")
+        return [update.awaited for update in updates.parse_updates(look.stdout.split("\n"))]
+
+    assert run(cluster_objects.UPDATE, tmp_path, parcel.REVERT, "", "sh", "-c", "cat").returncode == 0
+    assert not list(tmp_path.glob("revert.written.*"))
+    assert find_awaited() == [successor]
+    (tmp_path / "created").write_text(f"{successor}\tuid\n")
+    assert find_awaited() == [""]
+
+
+def test_only_the_pods_that_were_really_deleted_are_recorded(tmp_path):
+    work = tmp_path / f"{Purpose.STUCK_PODS}.work"
+    kubectl = ("sh", "-c", 'case "$*" in *refused*) exit 1 ;; esac', "kubectl")
+    for names in (("db-1", "refused"), ("db-2",)):
+        work.write_text("".join(f"delete\t/api/v1/namespaces/shop/pods/{name}\t{{}}\n" for name in names))
+        run(cluster_objects.CHANGE, work, *kubectl)
+    *question, record = workloads.look_at_deleted_pods(cluster_objects.host_of(PLAN, RunInputs())).argv
+    answer = subprocess.check_output([*question, tmp_path / Path(record).name], text=True)
+    assert list(map(str, workloads.parse_deleted_pods(answer))) == ["pod/shop/db-1", "pod/shop/db-2"]
 
 
 def test_a_patch_may_be_larger_than_an_argument(tmp_path):

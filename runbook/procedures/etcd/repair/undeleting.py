@@ -22,7 +22,7 @@ from runbook.undelete.cluster_objects import ClusterObjects
 from runbook.undelete.item import list_briefly
 from runbook.undelete.note_ids import LEFT_ALONE_FILE
 from runbook.undelete.scopes import Purpose
-from runbook.undelete.updates import Update, UpdateState
+from runbook.undelete.updates import Update
 
 ChangeFinder = Callable[[ClusterObjects], Iterator[work.ScriptChange]]
 
@@ -202,15 +202,7 @@ class CreateBase(_ObjectStep, id="CreateBase"):
         work_list = _upload_work_list(
             target, self.purpose, partial(work.creation_list, partial=cluster_objects.is_partial(target.plan))
         )
-        wait_seconds = str(int(target.plan.timeouts.command))
-        create = script(
-            cluster_objects.CREATE,
-            target.run_dir,
-            work_list.dest,
-            wait_seconds,
-            *cluster_objects.kubectl_in_lanes(target),
-            timeout=target.plan.timeouts.restore,
-        )
+        create = _create(target, work_list.dest)
         return [
             work_list,
             replace(create, count_files=(path_in_run_dir(target, "wanted"), path_in_run_dir(target, "created"))),
@@ -241,6 +233,12 @@ class CreateBase(_ObjectStep, id="CreateBase"):
         )
 
 
+def _create(target: Target, work_list: str) -> Command:
+    wait_seconds = str(int(target.plan.timeouts.command))
+    words = (target.run_dir, work_list, wait_seconds, *cluster_objects.kubectl_in_lanes(target))
+    return script(cluster_objects.CREATE, *words, timeout=target.plan.timeouts.restore)
+
+
 class CompleteAccounts(_PatchStep, id="CompleteAccounts"):
     """Add to a new default ServiceAccount what the old one had. A pod gets its pull secrets only when it is created."""
 
@@ -255,6 +253,7 @@ class UpdateObjects(_ObjectStep, id="UpdateObjects"):
     """Give the changed objects their earlier content, unless somebody has changed one since the question.
 
     Any write makes a request stale, also one to the status. So what is left is read again, and gets a new request.
+    A Helm release gets its new revision only after all its objects, and the last turn supersedes the bad revision.
     """
 
     label = "Update the changed objects"
@@ -268,12 +267,27 @@ class UpdateObjects(_ObjectStep, id="UpdateObjects"):
 
     def do(self, target: Target) -> Sequence[Action]:
         retry = _update_again(target, parcel.REVERT, updates.format_work)
-        return [_update(target, parcel.REVERT, ""), *retry, *retry, self.create_marker(target)]
+        revisions = Upload(
+            path_in_run_dir(target, "helm.work"),
+            "",
+            "the list of Helm revisions",
+            source_command=cluster_objects.look_at_updates(target, parcel.REVERT),
+            transform=partial(updates.format_helm_work, partial=cluster_objects.is_partial(target.plan)),
+        )
+        return [
+            _update(target, parcel.REVERT, ""),
+            *retry,
+            *retry,
+            revisions,
+            _create(target, revisions.dest),
+            *retry,
+            self.create_marker(target),
+        ]
 
     def done(self, target: Target) -> Probe:
         if cluster_objects.is_partial(target.plan):
             return self.probe_marker(target)
-        return self.probe_marker(target) & _probe_updates(target, parcel.REVERT, Update.find_state)
+        return self.probe_marker(target) & _probe_updates(target, parcel.REVERT, updates.select_pending)
 
     def may_undo(self, target: Target) -> Probe:
         return _probe_parcel(target)
@@ -298,7 +312,9 @@ class UpdateObjects(_ObjectStep, id="UpdateObjects"):
         ]
 
     def undone(self, target: Target) -> Probe:
-        return self.probe_marker(target, exists=False) & _probe_updates(target, parcel.PUT_BACK, Update.find_undo_state)
+        return self.probe_marker(target, exists=False) & _probe_updates(
+            target, parcel.PUT_BACK, updates.select_for_undo
+        )
 
 
 def _update(target: Target, tag: str, work_list: str) -> Command:
@@ -318,13 +334,13 @@ def _update_again(target: Target, tag: str, format_work: Callable[[str], str]) -
     return work_list, _update(target, tag, work_list.dest)
 
 
-def _probe_updates(target: Target, tag: str, find_state: Callable[[Update], UpdateState]) -> Probe:
+def _probe_updates(target: Target, tag: str, select_pending: Callable[[Sequence[Update]], Iterator[Update]]) -> Probe:
     def judge(result: Result) -> str:
         try:
             open_updates = updates.parse_updates(cluster_objects.require_output(result).split("\n"))
         except ParseError as error:
             return f"cannot read the objects: {error}"
-        names = list_briefly(update.id for update in open_updates if find_state(update) is UpdateState.PENDING)
+        names = list_briefly(update.id for update in select_pending(open_updates))
         reasons = path_in_run_dir(target, "update.refusals")
         return f"the API server refuses to update {names}; its reasons are in {reasons} on this host" if names else ""
 
