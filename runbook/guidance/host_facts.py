@@ -350,7 +350,7 @@ def state_after_undo(
         return HostState("", f"{step_id} undone", "")
     index = ids.index(step_id)
     if host_steps[index].phase is Phase.REPAIR:
-        return HostState("", host_steps[index].state_when_undone or "the repair was undone as far as possible", "")
+        return HostState("", host_steps[index].state_when_undone or "the changes were undone as far as possible", "")
     if Effect.MAKES_SNAPSHOT in host_steps[index].effects:
         text = fill_in_data_labels("the {kept} cluster is the same as before this rollback", generation)
         return HostState("", text, "")

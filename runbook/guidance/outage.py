@@ -8,6 +8,7 @@ from runbook.base.clock import seconds_between
 from runbook.base.text import duration, format_timestamp, listed
 from runbook.guidance import host_facts
 from runbook.model import check_ids
+from runbook.model.repairs import Revert, name_operation
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, ProbeVerdict, StepState
 from runbook.model.step import Effect
@@ -75,6 +76,8 @@ def describe_position(history: RunHistory) -> str | None:
         return "after the API came back"
     if phase == RunStatus.OUTAGE and not (history.outages or history.is_on_fresh_hosts):
         return "before the outage"
+    if phase == RunStatus.REPAIRING and name_operation(history.header) == Revert.noun:
+        return "while reverting"
     return _POSITIONS.get(phase) if phase else None
 
 

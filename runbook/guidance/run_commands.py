@@ -20,6 +20,7 @@ from runbook.model.command_lines import accept_arguments
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.plan import Paths
 from runbook.model.reason import BUMP_TOO_SMALL, MORE_AT_STAKE, NEWER_WRITES
+from runbook.model.repairs import name_operation
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.states import StepState
 from runbook.model.step import Effect
@@ -296,7 +297,7 @@ def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, 
     rollback_steps = [rollback_command(history, run_id)]
     if silent_hosts:
         if history.repairs:
-            rollback_note = "ends the repair"
+            rollback_note = f"ends the {name_operation(history.header)}"
         elif history.is_on_fresh_hosts:
             rollback_note = "ends the run"
         else:

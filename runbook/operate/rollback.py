@@ -218,7 +218,7 @@ def _record_options(journal: Journal, plan: Plan, options: RollbackOptions) -> N
     if options.approve_local:
         local_checks.record_approval(journal, options.approve_local)
     if plan.repair and options.give_up:
-        journal.append(Event.CONSENT, {"text": "--give-up: the repair ends half-way"})
+        journal.append(Event.CONSENT, {"text": f"--give-up: the {plan.repair[0].noun} ends half-way"})
     if not plan.repair and options.discard_writes:
         journal.append(Event.CONSENT, {"text": "--discard-writes: writes to the current data are discarded"})
 

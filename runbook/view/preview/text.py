@@ -240,7 +240,8 @@ def _format_hosts(plan: Plan, absent: Sequence[str]) -> list[str]:
 
 def _format_impact(plan: Plan) -> list[str]:
     if plan.repair:
-        return ["", "DURING THE REPAIR", *(f"  - {line}" for line in repair.describe_impact(plan))]
+        heading = f"DURING THE {plan.repair[0].noun.upper()}"
+        return ["", heading, *(f"  - {line}" for line in repair.describe_impact(plan))]
     fresh = bool(plan.fresh_hosts)
     return [
         "",

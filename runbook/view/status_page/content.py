@@ -77,7 +77,7 @@ class PageContent:
 
     parts: Mapping[str, str | Sequence[Item]]
     over: bool = False
-    is_repair: bool = False
+    operation: str = "restore"
 
 
 def make_content_reader(run: Run) -> Callable[[], PageContent]:
@@ -132,7 +132,7 @@ def build_content(
         "loss": [("", _prose(saw)) for saw in report["lost"].count.details] if _loses_changes(report["lost"]) else [],
         "messages": messages[: -MESSAGES - 1 : -1],
     }
-    return PageContent({name: _printable(part) for name, part in parts.items()}, over, bool(history.repairs))
+    return PageContent({name: _printable(part) for name, part in parts.items()}, over, report["operation"])
 
 
 def _as_of(history: RunHistory, engine: EngineProcess | None) -> str:

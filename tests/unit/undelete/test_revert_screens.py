@@ -5,9 +5,12 @@ import io
 import pytest
 
 from runbook.base.errors import NextStep
+from runbook.guidance.outage import describe_position
 from runbook.guidance.past_checks import add_ways_past_checks
 from runbook.model import check_ids
 from runbook.model.finding import NOT_BACK, PARTIAL_PASSES, Finding, Severity
+from runbook.model.repairs import repairs_for_journal
+from runbook.model.run_status import RunStatus
 from runbook.model.step import RunInputs
 from runbook.operate.undelete import deleted_objects
 from runbook.procedures.registry import procedure_for_plan
@@ -16,7 +19,10 @@ from runbook.undelete.note_ids import DELETED_PODS
 from runbook.view.preview import repair as repair_view
 from runbook.view.progress.tracker import Tracker
 from runbook.view.report.objects import list_objects
+from runbook.view.status_page.content import build_content
+from runbook.view.status_page.server import render_page
 from tests.support.deleted_shop import SHOP
+from tests.support.journal_lines import HEADER
 from tests.unit.undelete.test_revert import build_plan, change, make_config, mark_revision
 
 
@@ -33,6 +39,15 @@ def plan(world):
 def test_the_question_speaks_neither_of_a_repair_nor_of_kinds_that_are_not_involved(plan):
     question = repair_view.format_prompt(plan, RunInputs(), procedure_for_plan(plan), []).lower()
     assert [word for word in ("repair", "volume", "statefulset", "workload") if word in question] == []
+
+
+def test_the_status_page_and_the_position_of_a_halt_do_not_speak_of_a_repair(plan):
+    header = HEADER | {"repair": repairs_for_journal(plan.repair), "nodes": ["m1"], "procedure": "kubeadm-repair"}
+    history = RunHistory({}, header=header, status=RunStatus.HALTED, halted_from=RunStatus.REPAIRING)
+    assert describe_position(history) == "while reverting"
+    page, _ = render_page(build_content(history, None))
+    assert "Revert of objects" in page
+    assert "repair" not in page.lower()
 
 
 def test_the_progress_has_no_step_without_work(plan):
