@@ -74,6 +74,16 @@ class Versions(NamedTuple):
     changed: Sequence[Path]
 
 
+class _Compared(NamedTuple):
+    """An object in each of the states; {} where it does not exist."""
+
+    wanted: Json
+    earlier: Json
+    """It is from the end of the mistake, and differs from ``expected`` only for the work that a restore has lost."""
+    expected: Json
+    now: Json
+
+
 class Conflict(NamedTuple):
     """An object that is left alone. ``request`` is what it would be if the revert overwrote the later change."""
 
@@ -180,36 +190,55 @@ class ReversalFinder:
             if _have_same_content(wanted, earlier):
                 reversal.unwanted.add(key)
                 return
-        is_unchanged = states.now is states.expected or _stamp_of(states.now, key) == _stamp_of(states.expected, key)
-        now = expected if is_unchanged else self._read_lasting(states.now, key)
+        now = self._read_present(key, expected)
         if not wanted:
-            if now and roles.role_of(key, now, states.now) == roles.CREATED and self._may_be_deployed(key, now):
-                reversal.new.append(now)
-                reversal.judged.add(key)
-            return
-        if reason := self._find_reason_to_leave_out(key, wanted, now):
+            self._note_if_new(key, now)
+        elif reason := self._find_reason_to_leave_out(key, wanted, now):
             reversal.left_out[reason].add(key)
-            return
-
-        reversal.judged.add(key)
-        records: Sequence[Path] = ()
-        if expected and self._needs_evidence(key):
-            old, new = (earlier or expected, wanted) if states.is_after_restore else (wanted, expected)
-            is_deployed, records = authorship.find_authorship(old, new)
         else:
-            is_deployed = self._may_be_deployed(key, wanted) or self._was_deleted_with_container(key)
+            self._select(key, _Compared(wanted, earlier, expected, now))
+
+    def _read_present(self, key: bytes, expected: Json) -> Json:
+        """Return an object as it is now. It is not decoded again if nobody has written it since ``expected``."""
+        states = self._states
+        is_unchanged = states.now is states.expected or _stamp_of(states.now, key) == _stamp_of(states.expected, key)
+        return expected if is_unchanged else self._read_lasting(states.now, key)
+
+    def _note_if_new(self, key: bytes, now: Json) -> None:
+        """Note an object that the earlier state lacks, if it still exists and somebody has deployed it."""
+        if now and roles.role_of(key, now, self._states.now) == roles.CREATED and self._may_be_deployed(key, now):
+            self._reversal.new.append(now)
+            self._reversal.judged.add(key)
+
+    def _select(self, key: bytes, compared: _Compared) -> None:
+        """Decide about an object that the earlier state has, and that is not left to a controller."""
+        wanted, earlier, expected, now = compared
+        self._reversal.judged.add(key)
+        is_deployed, records = self._find_authorship(key, compared)
         if not is_deployed:
-            reversal.unattributed.append(key)
+            self._reversal.unattributed.append(key)
         elif expected and now:
-            if states.unwanted and earlier:
+            if self._states.unwanted and earlier:
                 wanted = _only_later_work(wanted, earlier, expected)
             self._merge(key, wanted, expected, now, records)
         elif now and _have_same_content(wanted, now):
-            reversal.already_back.append(key)
-        elif now or expected or states.was_created_again(key):
-            reversal.conflicts[key] = Conflict(wanted)
+            self._reversal.already_back.append(key)
+        elif self._was_created_or_deleted_since(key, compared):
+            self._reversal.conflicts[key] = Conflict(wanted)
         else:
             self._add_deleted(key, wanted)
+
+    def _find_authorship(self, key: bytes, compared: _Compared) -> tuple[bool, Sequence[Path]]:
+        """Return whether a person or a tool has made the change, and which fields are a controller's records."""
+        wanted, earlier, expected, _ = compared
+        if not (expected and self._needs_evidence(key)):
+            return self._may_be_deployed(key, wanted) or self._was_deleted_with_container(key), ()
+        if self._states.is_after_restore:
+            return authorship.find_authorship(earlier or expected, wanted)
+        return authorship.find_authorship(wanted, expected)
+
+    def _was_created_or_deleted_since(self, key: bytes, compared: _Compared) -> bool:
+        return bool(compared.now) != bool(compared.expected) or self._states.was_created_again(key)
 
     def _merge(self, key: bytes, wanted: Json, expected: Json, now: Json, records: Sequence[Path]) -> None:
         states = self._states

@@ -23,7 +23,7 @@ from runbook.model.transport import Hosts
 from runbook.undelete import cluster_objects, roles, source_comparison, volumes, webhooks, workloads
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.deletion_advice import READ_THE_OLD_OBJECT, format_deletion
-from runbook.undelete.item import ObjectId, ParcelItem, count_outdated, list_briefly
+from runbook.undelete.item import ParcelItem, count_outdated, list_briefly
 from runbook.undelete.scopes import Purpose
 
 CHECK_AND_RESUME = "check the API server, then type `runbook resume`"
@@ -156,45 +156,42 @@ class UndeletedWork(Check, id="UndeletedWork"):
         return self.warns("", saw, do, {TASK: [f"{saw}; {do}", command]})
 
     def _judge_workloads(self, plan: Plan, cluster: ClusterObjects) -> Iterator[Finding]:
-        hopeless: set[ObjectId] = set()
-        for wanted, (saw, do) in ADVICE_BY_VOLUME_FATE.items():
-            if claims := [item for item, fate in volumes.fates(cluster) if fate is wanted]:
-                hopeless.update(item.id for item in claims)
-                names = list_briefly(f"pv/{item.volume}" for item in claims)
-                yield with_names(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
+        lost_volumes = list(self._report_lost_volumes(cluster))
+        yield from lost_volumes
         yield from self._judge_controllers(plan, cluster)
-        claims_to_bind = [
-            (live, item.volume)
-            for item in cluster.items
-            if item.volume and item.id not in hopeless and (live := cluster.find_created(item))
-        ]
-        claims_to_bind += [(claim, volume.id.name) for volume, claim in volumes.find_surviving_claims(cluster)]
-        idle = [claim for claim, volume in claims_to_bind if not _is_bound(claim, volume)]
+        idle = list(_find_unbound_claims(cluster))
         tasks: list[Finding] = []
-        for item, live in _find_workloads(cluster) if plan.verify.pods else ():
-            is_recovered = workloads.is_working(item, live) and workloads.has_rolled_out(item, live)
-            if not is_recovered and workloads.is_observed(live) and workloads.describe_hold(live):
+        for item, live in _find_unrecovered(cluster) if plan.verify.pods else ():
+            if workloads.is_observed(live) and workloads.describe_hold(live):
                 # A new workload gets all its pods despite the hold.
                 seconds = _GRACE_SECONDS if item.change else self.retry_seconds(plan)
                 tasks.append(replace(self._report_held(live), retry_seconds=seconds))
-            elif not is_recovered and (item.available or live.get("status") is not None):
+            elif item.available or _has_status(live):
                 idle.append(live)
         tasks += self._report_stuck_pods(cluster)
         yield from tasks
-        if waiting := list_briefly(live.id for live in idle if live.get("status") is not None):
+        if idle:
+            yield self._report_idle(idle)
+        elif not (lost_volumes or tasks):
+            yield self.ok("", "the claims are bound, and the workloads have rolled out, and are as available as before")
+
+    def _report_lost_volumes(self, cluster: ClusterObjects) -> Iterator[Finding]:
+        for wanted, (saw, do) in ADVICE_BY_VOLUME_FATE.items():
+            if claims := [item for item, fate in volumes.fates(cluster) if fate is wanted]:
+                names = list_briefly(f"pv/{item.volume}" for item in claims)
+                yield with_names(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
+
+    def _report_idle(self, idle: Sequence[LiveObject]) -> Finding:
+        """Return the finding for the claims and the workloads that do not work yet."""
+        if waiting := list_briefly(live.id for live in idle if _has_status(live)):
             saw = (
                 "these objects are not bound, have not finished their rollout, or have fewer available pods than "
                 f"before: {waiting}"
             )
-            yield self.blocks("", saw, self.advice)
-        elif idle:
-            saw = (
-                "these objects have no status, so it is unknown whether they work: "
-                f"{list_briefly(live.id for live in idle)}"
-            )
-            yield self.warns("", saw, "check the controller manager")
-        elif not (hopeless or tasks):
-            yield self.ok("", "the claims are bound, and the workloads have rolled out, and are as available as before")
+            return self.blocks("", saw, self.advice)
+        names = list_briefly(live.id for live in idle)
+        saw = f"these objects have no status, so it is unknown whether they work: {names}"
+        return self.warns("", saw, "check the controller manager")
 
     def _report_held(self, workload: LiveObject) -> Finding:
         """Return the task for a workload whose controller may not give all pods the present template."""
@@ -243,6 +240,28 @@ def _find_workloads(cluster: ClusterObjects) -> Iterator[tuple[ParcelItem, LiveO
     for item in cluster.items:
         if item.available and (live := cluster.find_created(item)):
             yield item, live
+
+
+def _find_unrecovered(cluster: ClusterObjects) -> Iterator[tuple[ParcelItem, LiveObject]]:
+    """Yield those workloads that have too few available pods, or pods with another template."""
+    for item, live in _find_workloads(cluster):
+        if not (workloads.is_working(item, live) and workloads.has_rolled_out(item, live)):
+            yield item, live
+
+
+def _find_unbound_claims(cluster: ClusterObjects) -> Iterator[LiveObject]:
+    """Yield the claims that can get their old volumes, and do not have them yet."""
+    for item, fate in volumes.fates(cluster):
+        claim = cluster.find_created(item)
+        if claim and fate not in ADVICE_BY_VOLUME_FATE and not _is_bound(claim, item.volume):
+            yield claim
+    for volume, claim in volumes.find_surviving_claims(cluster):
+        if not _is_bound(claim, volume.id.name):
+            yield claim
+
+
+def _has_status(live: LiveObject) -> bool:
+    return live.get("status") is not None
 
 
 def _is_bound(claim: LiveObject, volume: str) -> bool:
