@@ -168,7 +168,7 @@ def format_helm_work(look: str, *, partial: bool) -> str:
     open_updates = parse_updates(look.split("\n"))
     unfinished = (update for update in open_updates if update.find_state() is not UpdateState.DONE)
     revisions = {}
-    blocked_releases = set()
+    blocked_releases: set[helm.Release | None] = set()
     for update in unfinished:
         if not update.awaited:
             blocked_releases.update(map(helm.release_of_object, (update.request, update.replaced)))

@@ -194,7 +194,7 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
         """Read the objects page by page."""
         target = cluster_objects.host_of(plan, inputs)
         listing, open_updates, deleted_pods = answers[target.name]
-        outcomes = defaultdict(list)
+        outcomes: dict[_Outcome, list[ParcelItem]] = defaultdict(list)
 
         def note_outcome(item: ParcelItem, live: Json) -> None:
             update = unwritten.get(item.id)
