@@ -139,6 +139,6 @@ def prepare_revert(bench: Bench, shell: Shell, size: int) -> Iterator[Trial]:
 MEMORY = Goal("memory", 286)
 """300 MB."""
 ROWS = (
-    Row("revert", prepare_revert, 2000, "overwritten objects", [Goal("seconds", 1.5, "kubectl replace"), MEMORY]),
-    Row("undelete", prepare_undelete, 5000, "deleted objects", [Goal("seconds", 1.5, "kubectl apply"), MEMORY]),
+    Row("revert", prepare_revert, 2000, "overwritten objects", [Goal("seconds", 1.0, "kubectl replace"), MEMORY]),
+    Row("undelete", prepare_undelete, 5000, "deleted objects", [Goal("seconds", 1.0, "kubectl apply"), MEMORY]),
 )

@@ -48,8 +48,8 @@ delete() {
 # A controller that does not run is no failure here. The verification names its workloads.
 observe() { printf '%s\n' "$input" | "$@" wait -f - --timeout=60s "--for=jsonpath={.status.observedGeneration}=$argument" || :; }
 in_lanes() {
-  for lane in 0 1 2 3; do
-    { awk -v lane="$lane" -v sweeps="$sweeps" '($1 == "sweep") == sweeps && NR % 4 == lane' "$list" || : >"$list.unread"; } |
+  for lane in 0 1 2 3 4 5 6 7; do
+    { awk -v lane="$lane" -v sweeps="$sweeps" '($1 == "sweep") == sweeps && NR % 8 == lane' "$list" || : >"$list.unread"; } |
       while IFS=$tab read -r verb argument input; do
         case $verb in
           patch) merge "$@" patch ;;

@@ -143,8 +143,12 @@ def kubectl(target: Target) -> tuple[str, ...]:
 
 
 def kubectl_in_lanes(target: Target) -> tuple[str, ...]:
-    """Return kubectl for a script that runs several at once. Each works serially, so more threads only cost CPU."""
-    return ("env", "GOMAXPROCS=1", *kubectl(target))
+    """Return kubectl for a script that runs several at once.
+
+    Each works serially, so more threads only cost CPU. It builds a new client for each object, so it collects that
+    garbage rarely, as long as it is small.
+    """
+    return ("env", "GOMAXPROCS=1", "GOGC=400", "GOMEMLIMIT=128MiB", *kubectl(target))
 
 
 def look(target: Target, purpose: scopes.Purpose) -> Command:

@@ -29,9 +29,9 @@ from runbook.undelete.item import (
 from runbook.undelete.parcel import ObjectForm, compact_json
 from runbook.undelete.volumes import VolumeFate
 
-_LANES = 4
+_LANES = 8
 """``change.sh`` works on so many lines at once."""
-_SMALLEST_SHARE = 100
+_SMALLEST_SHARE = 50
 """For fewer objects, the start of another kubectl is not worth its cost."""
 _LARGEST_SHARE = 250
 

@@ -119,6 +119,7 @@ def mark_time() -> datetime:
 
 
 @pytest.mark.nodes(1)
+@pytest.mark.gate("real", group="incidents")
 def test_overlapping_changes(responder: RealDriver) -> None:
     teams = Teams(responder)
     write_followed_backup(responder)

@@ -212,13 +212,23 @@ def test_the_feed_script_gives_each_object_to_kubectl_once(lanes):
     ("count", "sizes"),
     [
         pytest.param(0, [], id="no object"),
-        pytest.param(199, [199], id="too few for a second kubectl"),
-        pytest.param(201, [100, 101], id="no single object is left over"),
-        pytest.param(1000, [250] * 4, id="one turn of all lanes"),
-        pytest.param(1600, [200] * 8, id="no lane idles in the second turn"),
+        pytest.param(99, [99], id="too few for a second kubectl"),
+        pytest.param(101, [50, 51], id="no single object is left over"),
+        pytest.param(400, [50] * 8, id="all lanes have a share"),
+        pytest.param(2000, [250] * 8, id="one turn of all lanes"),
+        pytest.param(3200, [200] * 16, id="no lane idles in the second turn"),
     ],
 )
 def test_the_lanes_get_equal_shares_of_all_objects(count, sizes):
     shares = list(split_for_lanes(range(count)))
     assert [len(share) for share in shares] == sizes
     assert list(itertools.chain(*shares)) == list(range(count))
+
+
+def test_the_change_script_works_on_all_shares_of_one_turn_at_once(tmp_path):
+    shares = list(split_for_lanes(range(2000)))
+    (work := tmp_path / "list").write_text("".join(f"patch\t{{}}\t{share[0]}\n" for share in shares))
+    (begun := tmp_path / "begun").touch()
+    meet = f"cat >>{begun}; until [ $(wc -l <{begun}) = {len(shares)} ]; do sleep 0.01; done"
+    assert run(cluster_objects.CHANGE, work, "timeout", "30", "sh", "-c", meet).returncode == 0
+    assert sorted(map(int, begun.read_text().split())) == [share[0] for share in shares]
