@@ -23,13 +23,13 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import runbook
-from benchmarks.commands import history, looking, reading, runs, storing, undeleting
+from benchmarks.commands import history, looking, reading, restoring, runs, storing, undeleting
 from benchmarks.commands.rows import Bench, Row
 from benchmarks.commands.table import measure_row
 
 GROUPS = {
     "offline": (*reading.ROWS, *storing.ROWS, *runs.ROWS),
-    "lab": (*history.ROWS, *undeleting.ROWS),
+    "lab": (*history.ROWS, *restoring.ROWS, *undeleting.ROWS),
     "real": looking.ROWS,
 }
 

@@ -52,6 +52,8 @@ class RunEdits:
         self._active_run = active_run
         self._choose = choose
         self._packed = PackedEdits(NO_EDITS)
+        self._searched_line_count = 0
+        """The journal's lines whose promises are recorded. A long list of edits must not be read in each step."""
 
     def prepare_for(self, step: Step) -> None:
         """Choose the edits before their step copies them. Once they are written, journal the outcome."""
@@ -73,13 +75,14 @@ class RunEdits:
         if not self._awaits_swap():
             return
         staging_step = history.step_with_effect(Effect.STAGES_EDITS)
-        promised = NO_EDITS
-        for entry in map(entry_of, history.lines):
+        new_lines = history.lines[self._searched_line_count :]
+        self._searched_line_count += len(new_lines)
+        for entry in map(entry_of, reversed(new_lines)):
             if isinstance(entry, StepChange) and entry.step == staging_step:
-                promised = NO_EDITS
-            elif isinstance(entry, CheckResult) and entry.check == check_ids.PROTECTION and "edits" in entry.data:
-                promised = ChosenEdits.from_stored(entry.data)
-        self._record(history.edits.with_unwritten(promised.edits))
+                return
+            if isinstance(entry, CheckResult) and entry.check == check_ids.PROTECTION and "edits" in entry.data:
+                self._record(history.edits.with_unwritten(ChosenEdits.from_stored(entry.data).edits))
+                return
 
     def look_again(self) -> None:
         """After a question has waited, journal as unwritten what the staged edits lack by now.
