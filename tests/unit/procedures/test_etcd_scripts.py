@@ -82,6 +82,30 @@ def test_a_dead_etcd_is_not_even_asked(host: Host) -> None:
     assert not host.noted
 
 
+def describe_connection(*, inode: int, milliseconds: int) -> str:
+    """Return what `ss -Htnei` prints for a connection on which etcd has sent nothing for that long."""
+    return (
+        f"CLOSE-WAIT 518 0 10.0.1.10:2379 10.0.1.10:41234 ino:{inode} sk:1 -->\n"
+        f"\t cubic rto:200 lastsnd:{milliseconds} lastrcv:{milliseconds}\n"
+    )
+
+
+@pytest.mark.parametrize(
+    ("connections", "is_asked"),
+    [
+        pytest.param([(0, 14_000)], False, id="unaccepted for long"),
+        pytest.param([(0, 900)], True, id="unaccepted for a moment"),
+        pytest.param([(0, 900), (4711, 60_000)], True, id="accepted and idle"),
+    ],
+)
+def test_an_etcd_that_accepts_no_connection_is_not_waited_for(host, connections, is_asked) -> None:
+    listing = "".join(describe_connection(inode=inode, milliseconds=age) for inode, age in connections)
+    (host.place / "connections").write_text(listing)
+    host.tool("ss", 'case $1 in -Hltn) echo "LISTEN 1 4096 *:2379 *:*" ;; *) cat "$AT/connections" ;; esac')
+    assert host.last_revision().returncode == 4
+    assert host.asked is is_asked
+
+
 @pytest.mark.parametrize("closed", [True, False])
 def test_an_etcd_that_fell_silent_is_told_of_and_its_earlier_revision_serves(host: Host, closed: bool) -> None:
     host.lived()

@@ -1,10 +1,10 @@
-# Runs a read-only command, or fails at once if nothing listens on the port that it needs.
+# Runs a read-only command, or fails at once if nothing serves the port that it needs.
 #
 # Arguments: port, command. Read-only. Otherwise the command would run into its timeout.
+: from may_answer.sh may_answer
 
 set -u
 port=$1
 shift
-open=$(ss -Hltn sport = ":$port") || open=unknown
-[ -n "$open" ] || { echo "nothing listens on $port" >&2; exit 4; }
+may_answer "$port" || { echo "nothing accepts connections on $port" >&2; exit 4; }
 "$@"

@@ -2,6 +2,7 @@
 #
 # Arguments: generation directory, port, etcdctl command. Read-only. Exit code 4: etcd does not answer, and the status,
 # if any, is from the preparation.
+: from may_answer.sh may_answer
 
 set -u
 dir=$1
@@ -9,8 +10,7 @@ port=$2
 shift 2
 cat -- "$dir/snapshot.json" || exit 1
 echo
-open=$(ss -Hltn sport = ":$port") || open=unknown
-if [ -n "$open" ]; then
+if may_answer "$port"; then
   if now=$("$@"); then
     echo "$now"
     exit 0

@@ -3,6 +3,7 @@
 # Arguments: generation directory or "", client port, peer port, seconds, etcdctl command. A leader that stops together
 # with its followers waits seven seconds for one of them to take over. A marker in the directory notes that this member
 # served, for the command that starts it again.
+: from may_answer.sh may_answer
 
 set -u
 dir=$1
@@ -12,7 +13,7 @@ seconds=$4
 end=$(( $(cut -d. -f1 /proc/uptime) + seconds ))
 shift 4
 status=
-[ -z "$(ss -Hltn sport = ":$port" || echo unknown)" ] || status=$("$@" 2>/dev/null | tr ',{}' '\n\n\n')
+if may_answer "$port"; then status=$("$@" 2>/dev/null | tr ',{}' '\n\n\n'); fi
 leader=$(echo "$status" | sed -n 's/^ *"leader": *\([0-9][0-9]*\) *$/\1/p')
 member=$(echo "$status" | sed -n 's/^ *"member_id": *\([0-9][0-9]*\) *$/\1/p')
 if [ -n "$dir" ] && [ -z "$member" ] && [ -e "$dir/living.json" ]; then
