@@ -14,6 +14,7 @@ from runbook.base.untrusted import brief
 from runbook.checks.surveyed import Fact, SurveyAnswers, Surveyed, is_slow
 from runbook.model.check import Check
 from runbook.model.plan import Node, Worker
+from runbook.model.sequels import AskHosts
 from runbook.model.step import Result, Target
 from runbook.model.timeouts import NO_SERVER_ANSWER_EXIT_CODE, has_timed_out
 from runbook.model.transport import Hosts
@@ -34,8 +35,15 @@ class _Topic(NamedTuple):
 class Survey:
     """All that one pass has asked, and the answers."""
 
-    def __init__(self, hosts: Hosts, targets: Sequence[Target], known: Facts, tell: Callable[[str], None]) -> None:
-        self._driver = Driver(hosts, targets, is_patient=True, tell=tell)
+    def __init__(
+        self,
+        hosts: Hosts,
+        targets: Sequence[Target],
+        known: Facts,
+        tell: Callable[[str], None],
+        ask: AskHosts | None = None,
+    ) -> None:
+        self._driver = Driver(hosts, targets, is_patient=True, tell=tell, ask=ask)
         self._targets = targets
         self._known = known
         self.silent = self._driver.silent

@@ -20,6 +20,7 @@ from runbook.base.clock import Clock
 from runbook.base.text import listed, plural
 from runbook.checks.asking import Survey, describe_check_failure
 from runbook.checks.preflight.protection import correct_for_edits
+from runbook.checks.silent_servers import SilentServers
 from runbook.checks.surveyed import ExaminingCheck, LookingCheck, SurveyAnswers, is_slow
 from runbook.checks.unknown_answers import (
     LATE,
@@ -35,6 +36,7 @@ from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.ignoring import apply_ignored_checks
 from runbook.model.plan import Plan
+from runbook.model.sequels import AskHosts
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.time_limit import TIMED_OUT, describe_timeout, setting_of
 from runbook.model.timeouts import has_timed_out, with_longer_timeout
@@ -84,7 +86,9 @@ def inspect(
     start = clock.monotonic()
     try:
         new_pass = partial(_Pass, hosts, plan, inputs, targets)
-        findings_by_check = new_pass(tell=tell, known=known).run(applicable)
+        members = [node for node in plan.members if node.name not in inputs.absent]
+        ask = SilentServers(hosts.ask, inputs.silences, members, clock).ask if inputs.silences else None
+        findings_by_check = new_pass(tell=tell, known=known, ask=ask).run(applicable)
         elapsed = 0.0
         while pending := _find_pending_checks(applicable, findings_by_check, plan, elapsed):
             note_awaited(_describe_pending(pending))
@@ -177,9 +181,10 @@ class _Pass:
     repeats: bool = False
     """True for checks that have not passed yet."""
     known: Facts | None = None
+    ask: AskHosts | None = None
 
     def __post_init__(self) -> None:
-        self.survey = Survey(self.hosts, self.targets, self.known or Facts(), self.tell)
+        self.survey = Survey(self.hosts, self.targets, self.known or Facts(), self.tell, self.ask)
 
     def run(self, checks: Sequence[Check]) -> dict[str, list[Finding]]:
         """Return the findings by check ID. If another run has locked a host, the later rounds are skipped.

@@ -125,7 +125,7 @@ def requiring_leader(target: Target, question: Command) -> Command:
 
 def early_nodes_question(target: Target, path: str, timeout: float) -> Command:
     """Return the request for a list of Nodes. It waits only for an API server that may have some to show."""
-    question = kubectl(target, "get", "--raw", path, timeout=timeout, early=True)
+    question = replace(kubectl(target, "get", "--raw", path, timeout=timeout, early=True), awaits="nodes")
     if retry := question.retry_variant:
         argv = ("sh", "-c", CUT_OFF_SCRIPT, "runbook", *retry.argv)
         question = replace(question, retry_variant=replace(retry, argv=argv))

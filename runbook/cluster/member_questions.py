@@ -14,14 +14,13 @@ QUERY_TIMEOUT = 5.0
 def status_question(target: Target) -> Command:
     """Return the status command for the host's own member. It needs no quorum, and runs before tools are uploaded."""
     question = clients.etcdctl(target, "endpoint", "status", "-w", "json", timeout=QUERY_TIMEOUT, early=True)
-    return replace(question, needs_patience=True)
+    return replace(question, needs_patience=True, awaits="status")
 
 
 def member_list_question(target: Target) -> Command:
     """Return the command for the member list, which needs a quorum."""
-    return clients.requiring_quorum(
-        target, clients.etcdctl(target, "member", "list", "-w", "json", timeout=QUERY_TIMEOUT, early=True)
-    )
+    question = clients.etcdctl(target, "member", "list", "-w", "json", timeout=QUERY_TIMEOUT, early=True)
+    return replace(clients.requiring_quorum(target, question), awaits="members")
 
 
 def all_statuses_question(target: Target) -> Command:

@@ -12,7 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 from runbook.base.redaction import Secret, redact
 from runbook.base.shell import Script
@@ -27,6 +27,9 @@ from runbook.model.reason import Reason
 from runbook.model.time_limit import TIMED_OUT
 from runbook.model.trouble import HostFailure
 from runbook.model.workers import WorkersBefore
+
+if TYPE_CHECKING:
+    from runbook.model.silences import Silences
 
 
 class Phase(StrEnum):
@@ -131,6 +134,8 @@ class Command:
     """For a program with its own time limit: the same question with ``RETRY_TIMEOUT_FACTOR`` times the time."""
     needs_patience: bool = False
     """Much depends on the answer, so a check gives the question the longer limit of a retry at once."""
+    awaits: str = ""
+    """What a question needs from a server. Questions to one host with the same word here are silent together."""
     waits_for: str = ""
     """What the command waits for on the host, for the responder; "" if its own text is enough."""
     copied_files: tuple[str, str] | None = None
@@ -349,6 +354,8 @@ class RunInputs:
     """Likewise: the names of the plan's steps that ``--skip-step`` leaves out."""
     earlier_look: EarlierLook | None = None
     """Likewise, for all but a run's first checks."""
+    silences: Silences | None = field(default=None, compare=False, repr=False)
+    """Only for the checks: the servers for which this command has waited in vain. Without it, each look waits anew."""
     expected_size: int | None = None
     """Only for triage's checks: the bytes of a snapshot that is not fetched yet, or of the largest database."""
     without_snapshot: bool = False

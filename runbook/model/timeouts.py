@@ -47,6 +47,7 @@ def with_longer_timeout(command: Command) -> Command:
         timeout=timeout,
         large_output=command.large_output,
         answers=command.answers,
+        awaits=command.awaits,
         sequel=variant.sequel or command.sequel,
         retry_variant=None,
         needs_patience=False,

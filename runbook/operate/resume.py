@@ -15,6 +15,7 @@ from runbook.guidance.ignored_checks import OPTION, require_ignorable
 from runbook.model.events import Event
 from runbook.model.own_step import SKIPPED_STEPS
 from runbook.model.plan import Plan
+from runbook.model.silences import Silences
 from runbook.model.step import RunInputs
 from runbook.operate import preconditions
 from runbook.operate.consent.assessment import ask_before_continuing
@@ -72,7 +73,7 @@ def resume(run: runs.Run, options: ResumeOptions, progress: ProgressView, consen
         preconditions.require_nodes_not_needed(history, run.id, options.without)
 
         plan, inputs = _load_plan(run, history, options)
-        inputs = inputs.ignoring(options.ignored_checks)
+        inputs = replace(inputs.ignoring(options.ignored_checks), silences=Silences())
         if options.approve_local and not options.settings_file:
             script_directory.warn_of_missing_scripts(plan, history)
         require_points_ahead(history, options.pause_at)

@@ -14,6 +14,7 @@ from runbook.guidance.findings import blocking_groups
 from runbook.hosts.connecting import host_connector
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
+from runbook.model.silences import Silences
 from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.consent.prompt import Assessment, Consent
@@ -55,6 +56,7 @@ def start_run(
         return _start_repair(prepared, make_progress, confirm)
     with snapshot_supply.local_snapshot(prepared.plan, sys.stderr) as plan:
         prepared = approval.require_approved_content(prepared, plan)
+        prepared = replace(prepared, inputs=replace(prepared.inputs, silences=Silences()))
         consent = Consent(confirm, yes=yes and confirm is None)
         early_findings = None
         if confirm or prepared.inputs.missing_at_preview:

@@ -15,7 +15,7 @@ from runbook.base.shell import NO_ANSWER
 from runbook.base.text import duration, listed
 from runbook.base.untrusted import ParseError, brief
 from runbook.cluster.host_config import HostConfig
-from runbook.model.sequels import ask_with_sequels
+from runbook.model.sequels import AskHosts, ask_with_sequels
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out, scale_limit, with_longer_timeout
 from runbook.model.transport import Hosts
@@ -188,7 +188,7 @@ class Driver:
 
     Checks must not pass without an answer, so their driver ``is_patient``: it gives a retry more time, and uses each
     answer for the whole pass. Triage must be quick, and watches things change. So its driver retries only on an
-    overloaded host, and uses each answer for one round trip.
+    overloaded host, and uses each answer for one round trip. ``ask`` puts the questions in place of ``hosts.ask``.
     """
 
     def __init__(
@@ -199,8 +199,10 @@ class Driver:
         is_patient: bool = False,
         overloads: Mapping[str, Overload] | None = None,
         tell: Callable[[str], object] = str,
+        ask: AskHosts | None = None,
     ) -> None:
         self._hosts = hosts
+        self._ask = ask or hosts.ask
         self._places = {target.name: target.host for target in targets}
         self._is_patient = is_patient
         self._tell = tell
@@ -289,7 +291,7 @@ class Driver:
         to_send = dict(commands_by_host)
         for host in self.overloads.keys() & to_send.keys():
             to_send[host] = [replace(command, parallel=False) for command in to_send[host]]
-        return self._hosts.ask(to_send)
+        return self._ask(to_send)
 
     def _announce_retry(self, late: Sequence[Question]) -> None:
         hosts = ", ".join(dict.fromkeys(question.host for question in late))

@@ -11,7 +11,8 @@ ASKED = {"survey/discovering/read_lock.sh", "cluster/read_certificates.sh", "clu
 ASKED |= {f"survey/collectors/{name}.sh" for name in ("databases", "etcd_metrics", "machine")}
 ASKED |= {"supervisors/static_pods/observer/containers.sh", "triage/kept_hashes.sh"}
 ASKED |= {"supervisors/kubeadm/reverting/find_copies.sh", "backup/follow/clock.sh", "cluster/kept_data.sh"}
-"""The scripts that ask for the date because it is what they report, or compare with a certificate's."""
+ASKED |= {"checks/scripts/log_age.sh"}
+"""The scripts that ask for the date because it is what they report, or compare with a certificate's or a file's."""
 
 
 def test_no_waiting_script_reads_the_wall_clock() -> None:

@@ -99,6 +99,7 @@ def handshake_question(target: Target, key_pairs: Sequence[tuple[str, str]]) -> 
     return replace(
         build_question(HANDSHAKE_SECONDS),
         needs_patience=True,
+        awaits="handshake",
         retry_variant=build_question(HANDSHAKE_SECONDS * RETRY_TIMEOUT_FACTOR),
     )
 
