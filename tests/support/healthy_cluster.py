@@ -48,6 +48,7 @@ from runbook.checks.preflight import (
     workspace_programs,
 )
 from runbook.checks.runner import inspect
+from runbook.checks.silent_servers import LOG_AGE_SCRIPT
 from runbook.checks.static_pods import kubelets, listeners, manifests, new_directory
 from runbook.checks.verify import etcd, restored_data, workloads
 from runbook.cluster import (
@@ -482,6 +483,8 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         return "counted 0 12\n"
     if text == workers.AFTER_A_PAUSE_SCRIPT:
         return leases_json(w1=1_000_001_006)
+    if text == LOG_AGE_SCRIPT:
+        return "0\n"
     if text == workloads.OBJECT_EXISTS_SCRIPT:
         return "there\n"
     if text == workloads.PROBES_SCRIPT:
