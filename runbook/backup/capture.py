@@ -6,7 +6,6 @@ removes the plain copy. After a SIGKILL or a power cut the next snapshot removes
 
 from __future__ import annotations
 
-import shlex
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -240,10 +239,6 @@ class Capture:
             next=(RepeatCommand.unchanged("try again once the other snapshot is complete"),),
         )
 
-    @property
-    def _plan_argument(self) -> str:
-        return shlex.quote(str(self._request.target.plan.file))
-
     def _failure(self, message: str, *, lost: bool = False) -> RunbookError:
         """Return the error for a failed save.
 
@@ -259,7 +254,7 @@ class Capture:
             facts=f"no snapshot was stored, {leftovers}",
             meaning="the cluster is unchanged; the previous snapshot is still the newest",
             next=(
-                f"runbook snapshot list {self._plan_argument}",
+                format_command(t"runbook snapshot list {self._request.target.plan.file}"),
                 RepeatCommand.unchanged("once the problem is fixed"),
             ),
         )

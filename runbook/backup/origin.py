@@ -7,13 +7,13 @@ manifest.
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from runbook.base import untrusted
 from runbook.base.errors import UsageError
+from runbook.base.pasting import format_word
 from runbook.cluster import certificates
 
 CA_FILES = ("etcd/ca.crt", "ca.crt", "front-proxy-ca.crt")
@@ -37,10 +37,10 @@ def read_origin(member: str, etcd: str, pki: Path | None, tell: Callable[[str], 
     """
     if member and not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,252}", member):
         raise _invalid_option_error(
-            f"--member {shlex.quote(member)} is not an etcd member's name (letters, digits, . _ -)"
+            f"--member {format_word(member)} is not an etcd member's name (letters, digits, . _ -)"
         )
     if etcd and not re.fullmatch(r"\d+\.\d+\.\d+(-[A-Za-z0-9.]+)?", etcd):
-        raise _invalid_option_error(f"--etcd {shlex.quote(etcd)} is not an etcd version, such as 3.5.21")
+        raise _invalid_option_error(f"--etcd {format_word(etcd)} is not an etcd version, such as 3.5.21")
     return SnapshotOrigin(member, etcd, _read_fingerprints(pki, tell) if pki else {})
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from dataclasses import dataclass
 
 from runbook.base.errors import NextStep, Refused, UsageError
@@ -84,8 +83,8 @@ class Signing:
         """Return the error for a snapshot that was stored without the signature that its plan asks for."""
         if stored.signature or not self.trouble:
             return self.find_distrust(f"the snapshot was stored as {stored.name}")
-        source = shlex.quote(accepting_unsigned(store_file_url(store_url, stored.name)))
-        restore = f"runbook run RESTORE_PLAN --snapshot {source}"
+        source = accepting_unsigned(store_file_url(store_url, stored.name))
+        restore = format_command(t"runbook run RESTORE_PLAN --snapshot {source}")
         return Refused(
             self.trouble,
             reference="snapshot-stored-unsigned",

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 import shutil
 import sys
 from pathlib import Path
 
 from runbook.base import one_file
+from runbook.base.pasting import format_command
 
 NAME = "runbook"
 PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
@@ -37,7 +37,7 @@ def record() -> None:
     """
     global _start, _is_repeated
     words = [*_sudo_words(), *_program_words()]
-    _start = shlex.join(words)
+    _start = format_command(t"{words}")
     _is_repeated = os.isatty(1) or bool(one_file.is_standalone()) or words[0] == "sudo" or words[0].startswith("./")
 
 
@@ -70,7 +70,7 @@ def without_sudo(command: str) -> str:
     if words == [NAME]:
         path = shutil.which(NAME)
         words = [path] if path else [sys.executable, "-m", NAME]
-    return shlex.join(words) + command.removeprefix(NAME)
+    return format_command(t"{words}") + command.removeprefix(NAME)
 
 
 def command_to_type(command: str) -> str:
@@ -83,7 +83,7 @@ def command_to_type(command: str) -> str:
     if program == "$EDITOR" and _is_repeated and not os.environ.get("EDITOR"):
         command = "vi" + command.removeprefix(program)  # or else the shell would run the file
     if program in FILE_PROGRAMS and has_sudo():
-        return f"sudo sh -c {shlex.quote(command)}" if re.search(r"[>|&;]", command) else f"sudo {command}"
+        return format_command(t"sudo sh -c {command}") if re.search(r"[>|&;]", command) else f"sudo {command}"
     return command
 
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import functools
 import os
-import shlex
 from pathlib import Path
+
+from runbook.base.pasting import format_word
 
 ROOT = Path("/run/runbook-lab")
 """Has a directory for each lab."""
@@ -53,7 +54,7 @@ def keep_within_lab(command: str, known_hosts: Path) -> str:
     if not is_known_hosts(known_hosts) or _was_started_within_lab(known_hosts):
         return command
     name = known_hosts.parent.name
-    name_option = "" if name == selected_name() else f" --name {shlex.quote(name)}"
+    name_option = "" if name == selected_name() else f" --name {format_word(name)}"
     return f"runbook lab{name_option} exec operator -- {command}"
 
 

@@ -5,6 +5,8 @@ program that does not exist, which is harmless. But it runs what stands in backt
 apostrophe swallows the next lines. So a comment has such characters only within quotes.
 """
 
+# ruff: noqa: TID251 - this is the one place that quotes what is printed
+
 from __future__ import annotations
 
 import re

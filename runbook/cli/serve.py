@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 import socket
 import ssl
 from ipaddress import ip_address
@@ -13,6 +12,7 @@ import click
 
 from runbook.base.errors import NextStep, RepeatCommand, UsageError
 from runbook.base.ip_versions import with_port
+from runbook.base.pasting import format_command, format_word
 from runbook.base.process import interrupt_on_signals
 from runbook.cli.options import OUTPUT, RUN
 from runbook.cli.result import show
@@ -93,11 +93,11 @@ def _build_tls_context(certificate: str, key: str) -> ssl.SSLContext:
         context.load_cert_chain(certificate, key)
     except OSError as error:
         raise UsageError(
-            f"--tls {shlex.join((certificate, key))}: {error.strerror or error}",
+            f"--tls {format_word(certificate)} {format_word(key)}: {error.strerror or error}",
             reference="tls-files-unusable",
             facts=UNCHANGED,
             meaning="the first file must have the certificate in PEM format, and the second one its private key",
-            next=(f"ls -l {shlex.join((certificate, key))}",),
+            next=(format_command(t"ls -l {certificate} {key}"),),
         ) from error
     return context
 

@@ -5,10 +5,10 @@ None uses the load balancer in front of the API servers, which is down when they
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable
 from dataclasses import replace
 
+from runbook.base.pasting import format_command
 from runbook.base.shell import Script, load
 from runbook.cluster import tools
 from runbook.cluster.client_answers import ETCDCTL_ANSWERS, KUBECTL_ANSWERS
@@ -218,7 +218,7 @@ def etcdctl_words(target: Target, timeout: float, *, early: bool = True) -> tupl
 def etcdctl_by_hand(target: Target, *args: str) -> str:
     """Return a command for a person to type on the host, as long as the run has its tools there."""
     sudo = () if target.node.ssh.user == "root" or target.node.ssh.sudo == "never" else ("sudo",)
-    return shlex.join((*sudo, *etcdctl(target, *args, timeout=61).unmasked_argv()))
+    return format_command(t"{[*sudo, *etcdctl(target, *args, timeout=61).unmasked_argv()]}")
 
 
 def _etcdctl_flags(target: Target, dial_timeout: float, command_timeout: float) -> tuple[str, ...]:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-import shlex
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from runbook.base.pasting import format_command
 from runbook.base.text import printable
 from runbook.base.untrusted import Untrusted
 from runbook.model.finding import Finding
@@ -24,7 +24,7 @@ class ClusterApiCluster(NamedTuple):
         """Return the command that pauses or resumes it."""
         patch = json.dumps({"spec": {"paused": paused}}, separators=(",", ":"))
         object_words = (f"clusters.cluster.x-k8s.io/{self.name}", f"--namespace={self.namespace}")
-        return shlex.join(["kubectl", "patch", *map(printable, object_words), "--type=merge", "-p", patch])
+        return format_command(t"kubectl patch {list(map(printable, object_words))} --type=merge -p {patch}")
 
 
 def cluster_in_annotations(annotations: Untrusted) -> ClusterApiCluster | None:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import posixpath
-import shlex
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
-from runbook.base.pasting import format_command
+from runbook.base.pasting import format_command, format_word
 from runbook.base.shell import load
 from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Node, Paths, Plan
@@ -90,12 +89,12 @@ def advise_reissue(node: Node, path: str) -> str:
     host_names = dict.fromkeys((node.name, *hosts, "localhost", "127.0.0.1", "::1"))
     names = ",".join(f"{'IP' if parse_ip_address(name) else 'DNS'}:{name}" for name in host_names)
     directory, file = posixpath.split(path)
-    stem = shlex.quote(posixpath.relpath(path, directory).removesuffix(".crt"))
-    ca = shlex.quote(posixpath.relpath(node.paths.etcd_ca, directory).removesuffix(".crt"))
-    name = shlex.quote(node.name)
+    stem = format_word(posixpath.relpath(path, directory).removesuffix(".crt"))
+    ca = format_word(posixpath.relpath(node.paths.etcd_ca, directory).removesuffix(".crt"))
+    name = format_word(node.name)
     commands = (
-        f"cd {shlex.quote(directory)}",
-        f"echo subjectAltName={shlex.quote(names)} > new.ext",
+        format_command(t"cd {directory}"),
+        format_command(t"echo subjectAltName={names} > new.ext"),
         "echo extendedKeyUsage=serverAuth,clientAuth >> new.ext",
         f"openssl req -new -key {stem}.key -subj /CN={name} | openssl x509 -req -CA {ca}.crt -CAkey {ca}.key "
         "-CAcreateserial -days 365 -extfile new.ext -out new.crt",

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import os
 import posixpath
-import shlex
 import signal
 import subprocess
 from dataclasses import dataclass
 from subprocess import DEVNULL, PIPE
 
+from runbook.base.pasting import format_command
 from runbook.base.shell import Script, load
 from runbook.base.text import printable
 from runbook.model.step import Result
@@ -83,8 +83,9 @@ def describe_hidden_backups(mount: UnmountedDisk, host: str) -> str:
 
 def describe_hiding_later(mount: UnmountedDisk, host: str, then: str) -> str:
     """Warn of a disk that would cover the directory that is being written to. ``then`` is the last step."""
+    command = format_command(t"{mount.mount_command}")
     return (
         f"on {host}, {mount}: what is stored now does not reach that disk, and will be hidden once it is mounted. "
-        f"Run `{shlex.join(mount.mount_command)}` there, renew any bind mount from that disk, and {then}. "
+        f"Run `{command}` there, renew any bind mount from that disk, and {then}. "
         f"If the disk is gone for good, {mount.removal_advice}"
     )

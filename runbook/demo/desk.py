@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shlex
 import signal
 import site
 import subprocess
@@ -13,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from runbook.base.errors import RunbookError
+from runbook.base.pasting import format_command
 from runbook.lab.guest import kernel
 
 RUNBOOK = (sys.executable, "-m", "runbook")
@@ -79,13 +79,14 @@ class Workstation:
 
     def output(self, *argv: str) -> str:
         """Return the output of a command. Raises DemoFailed unless it ends with 0."""
+        command = format_command(t"{argv}")
         with self.start(*argv) as process:
             try:
                 out, _ = process.communicate(timeout=COMMAND_TIMEOUT)
             except subprocess.TimeoutExpired:
-                raise DemoFailed(f"`{shlex.join(argv)}` did not end within {COMMAND_TIMEOUT} s") from None
+                raise DemoFailed(f"`{command}` did not end within {COMMAND_TIMEOUT} s") from None
         if process.returncode:
-            raise DemoFailed(f"`{shlex.join(argv)}` ended with {process.returncode}:\n{out}{self.errors()}")
+            raise DemoFailed(f"`{command}` ended with {process.returncode}:\n{out}{self.errors()}")
         return out
 
     def runbook(self, *words: str) -> list[str]:

@@ -1,5 +1,7 @@
 """The demo's hosts: their addresses and ports, and the files in their directories."""
 
+# ruff: noqa: TID251 - what is quoted here is executed, not printed
+
 from __future__ import annotations
 
 import contextlib

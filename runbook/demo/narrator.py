@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import os
-import shlex
 import shutil
 import textwrap
 from collections.abc import Sequence
 from typing import TextIO
 
+from runbook.base.pasting import format_command
 from runbook.base.text import clipped
 
 WIDTH = 80
@@ -33,7 +33,7 @@ class Narrator:
 
     def show_command(self, *words: str) -> None:
         """Print a command as a person would type it."""
-        self.show_lines([f"$ {shlex.join(words)}"])
+        self.show_lines([format_command(t"$ {list(words)}")])
 
     def show_lines(self, lines: Sequence[str], max_lines: int | None = None) -> None:
         """Print output. An ellipsis stands for what is beyond the right edge, or beyond ``max_lines`` lines."""

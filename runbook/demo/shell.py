@@ -1,5 +1,7 @@
 """A shell beside the demo's hosts, with a plan, a snapshot, and a kubectl for that cluster."""
 
+# ruff: noqa: TID251 - what is quoted here is executed, not printed
+
 from __future__ import annotations
 
 import os

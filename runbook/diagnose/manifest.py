@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shlex
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
@@ -12,6 +11,7 @@ from typing import Any
 from runbook import __version__
 from runbook.base import invocation
 from runbook.base.errors import NextStep, format_closing
+from runbook.base.pasting import format_command
 from runbook.base.text import duration, plural, printable, size
 from runbook.model.plan import Plan, RestorePlan
 
@@ -198,7 +198,7 @@ def describe_silent_host(host: str, why: str) -> str:
 
 def next_steps(path: str, name: str) -> tuple[NextStep, ...]:
     """Return the next step: read the archive before sending it."""
-    read = shlex.join(["tar", "--zstd", "-xOf", path, f"{name}/README.txt"])
+    read = format_command(t"tar --zstd -xOf {path} {name}/README.txt")
     return (NextStep(read, "read README.txt, and then the other files, before you send the archive"),)
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -19,6 +18,7 @@ from runbook.base import typed_command
 from runbook.base.background import run_in_thread
 from runbook.base.errors import NextStep, Refused, RepeatCommand, RunbookError, UsageError
 from runbook.base.ip_versions import with_port
+from runbook.base.pasting import format_word
 from runbook.base.text import visible
 from runbook.cluster.tools import tools_in_directory
 from runbook.discovery import backup_writer, own_addresses, plan_writer, settings, shared_plan, surveying, worker_logins
@@ -466,7 +466,7 @@ def _render_backup_plan(
     """Render a backup plan and parse it like ``snapshot save``. Raises Refused if it is invalid."""
     file = request.out or Path("backup.yaml")
     with_all_hosts = _command_with_missing_hosts(draft, request)
-    name = shlex.quote(str(file))
+    name = format_word(file)
     backup_writer.require_no_exposure(draft)
     backup_writer.warn_of_external_ca(draft, hosts)
     text = backup_writer.render(draft, hosts, __version__, datetime.now(UTC), name, protection)
@@ -494,7 +494,7 @@ def _render_backup_plan(
 
 def _render_restore_plan(draft: Draft, hosts: Sequence[HostFacts], request: InitRequest) -> GeneratedPlan:
     """Render the plan and parse it like ``run``. Raises Refused if it is invalid: a host reported impossible values."""
-    name = shlex.quote(str(request.out or "plan.yaml"))
+    name = format_word(request.out or "plan.yaml")
     with_all_hosts = _command_with_missing_hosts(draft, request)
     if not draft.is_shared:
         draft.store = bucket.with_shell_settings(find_location(draft.source.url.partition("?")[0]))
@@ -529,7 +529,7 @@ def _render_shared_plan(
         settings.name_after_backup(draft, backup)
     login_warnings = shared_plan.share(draft, backup)
     generated = _render_restore_plan(draft, hosts, request)
-    name = shlex.quote(str(request.out or "plan.yaml"))
+    name = format_word(request.out or "plan.yaml")
     steps = [
         NextStep(f"runbook snapshot list {name}", "shows what can be restored; needs no key"),
         NextStep(preview_command(draft, hosts, name), "tries your own login and the age key; changes nothing"),

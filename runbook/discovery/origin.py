@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base import age_keys
+from runbook.base.pasting import format_word
 from runbook.base.text import listed
 from runbook.discovery.draft import Draft
 from runbook.discovery.kept_commands import BY_HAND, Values, place_commands
@@ -165,7 +165,7 @@ class Origin:
         snapshot = self.plan.snapshot
         leaves_log_out = snapshot.store and not snapshot.recovery and self.source == self.backups
         if draft.fresh_hosts and leaves_log_out and draft.source.url == f"{self.backups}?latest":
-            without_log = shlex.quote(f"{self.backups}?{LATEST}")
+            without_log = format_word(f"{self.backups}?{LATEST}")
             draft.warn(
                 "snapshot",
                 f"{self.plan.file.name} restores only the newest snapshot, but this plan also replays the shipped "

@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 import os
-import shlex
 from itertools import chain
 from pathlib import Path
 
 from runbook.base.errors import NextStep, RepeatCommand, UsageError
 from runbook.base.files import replace_file
-from runbook.base.pasting import format_command
+from runbook.base.pasting import format_command, format_word
 
 NO_PLAN = "no host was changed, and no plan was written"
 NOTHING_DONE = "no host was contacted, and no file was written"
@@ -83,7 +82,7 @@ def write(out: Path, text: str, force: bool) -> None:
 
 
 def _unwritable_error(out: Path, why: str, facts: str, meaning: str) -> UsageError:
-    directory = shlex.quote(str(out.absolute().parent))
+    directory = format_word(out.absolute().parent)
     steps = (
         f"ls -ld {directory}; df -h {directory}",
         _advise_file(Path("FILE"), "replace FILE with a path that you can write to"),

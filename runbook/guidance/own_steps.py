@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 
 from runbook.base.errors import ClosingSentences, NextStep, Unverified
-from runbook.base.pasting import format_command
+from runbook.base.pasting import format_command, format_word
 from runbook.base.redaction import redact
 from runbook.base.state_directory import state_path
 from runbook.base.text import group_hosts_by_message, listed, printable
@@ -235,19 +234,19 @@ def _manual_command(history: RunHistory, plan: Plan, point: str, host: str, shel
     other_places = {worker.name: worker for worker in (*plan.workers, THIS_MACHINE)}
     place = other_places.get(host) or plan.node(host)
     root_shell = as_root(place.ssh, shell_prefix(Target(plan, RunInputs(history.run_id), place), point))
-    command = f"{shlex.join(root_shell)} {_quote_on_one_line(shell_text.strip())}"
+    command = format_command(t"{root_shell} {_quote_on_one_line(shell_text.strip()):shell}")
     directory = step_directory(history)
-    return f"(cd {shlex.quote(str(directory))} && {command})" if host == LOCAL and directory.parts else command
+    return format_command(t"(cd {directory} && {command:shell})") if host == LOCAL and directory.parts else command
 
 
 def _quote_on_one_line(text: str) -> str:
     """Quote shell text as one line, because a screen indents further lines, and a page joins them."""
     if text == printable(text) and not {"#", "`"} & set(text):
         is_plain = not set('"$\\!') & set(text)
-        return f'"{text}"' if "'" in text and is_plain else shlex.quote(text)
+        return f'"{text}"' if "'" in text and is_plain else format_word(text)
     for plain, escaped in _ESCAPES.items():
         text = text.replace(plain, escaped)
-    return f'"$(printf %b {shlex.quote(text)})"'
+    return f'"$(printf %b {format_word(text)})"'
 
 
 _ESCAPES = {"\\": r"\\", "\n": r"\n", "\t": r"\t", "  ": r" \0040", "#": r"\0043", "`": r"\0140", "!": r"\0041"}

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 import re
-import shlex
 
 from runbook.base import invocation, lab_network
+from runbook.base.pasting import format_command, format_word
 from runbook.hosts import container_runtime
 from runbook.hosts.known_hosts import known_hosts_option
 from runbook.hosts.sudo_logins import wants_password
@@ -65,26 +65,24 @@ def ssh_command(place: Node | Worker, *words: str) -> str:
     ssh = effective_login(place)
     defaults = Ssh()
     if ssh.is_local:
-        return shlex.join(_with_sudo(words) if os.geteuid() or invocation.has_sudo() else words)
+        return format_command(t"{_with_sudo(words) if os.geteuid() or invocation.has_sudo() else words}")
     # The usual file is never named, because that would hide one that the SSH configuration names.
     has_custom_known_hosts = ssh.known_hosts_file.expanduser() != defaults.known_hosts_file.expanduser()
+    is_editor = words[:1] == ("vi",)
     options = {
         "-p": str(ssh.port) if ssh.port != defaults.port else "",
         "-i": str(ssh.identity_file or ""),
         "-o": known_hosts_option(ssh.known_hosts_file) if has_custom_known_hosts else "",
         "-J": ssh.jump or "",
+        "-t": is_editor or wants_password(ssh.user, place.host),
     }
-    is_editor = words[:1] == ("vi",)
     root_words = as_root(ssh, words)
-    remote_line = shlex.join(root_words)
+    remote_line = format_command(t"{root_words}")
     # ssh joins its arguments with spaces for the remote shell, so anything quoted there must be quoted here again.
-    command = remote_line if remote_line == " ".join(root_words) else shlex.quote(remote_line)
+    command = remote_line if remote_line == " ".join(root_words) else format_word(remote_line)
     if _EXTEND_PATH in remote_line and not re.search(r'["`\\!]', remote_line):  # the same, but easier to read
         command = '"' + remote_line.replace("$", r"\$") + '"'
-    ssh_options = [word for flag, value in options.items() if value for word in (flag, value)]
-    if is_editor or wants_password(ssh.user, place.host):
-        ssh_options.append("-t")
-    login = shlex.join(["ssh", *ssh_options, f"{ssh.user}@{place.host}"])
+    login = format_command(t"ssh {options} {ssh.user}@{place.host}")
     return lab_network.keep_within_lab(f"{login} {command}", ssh.known_hosts_file)
 
 
@@ -98,5 +96,5 @@ def _with_sudo(words: tuple[str, ...]) -> tuple[str, ...]:
         case ("sh", "-c", text, *arguments) if _USR_LOCAL_PROGRAMS.search(" ".join(words)):
             return ("sudo", "sh", "-c", f"{_EXTEND_PATH}; {text}", *arguments)
         case (program, *_) if _USR_LOCAL_PROGRAMS.match(program):
-            return ("sudo", "sh", "-c", f"{_EXTEND_PATH} {shlex.join(words)}")
+            return ("sudo", "sh", "-c", format_command(t"{_EXTEND_PATH:shell} {list(words)}"))
     return ("sudo", *words)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.base import invocation, lab_network
 from runbook.base.errors import Refused, UsageError
+from runbook.base.pasting import format_command, format_word
 from runbook.hosts import demo_guard, parallel, ssh_master, this_machine
 from runbook.hosts.address import Address
 from runbook.hosts.login_errors import Unreachable
@@ -165,11 +165,11 @@ def _why_unreadable(path: Path) -> str | None:
 
 def _describe_correction(plan: Plan, file: _LoginFile, run_id: str, copy_path: str) -> str:
     """Explain where to correct the path, and how to use the correction."""
-    plan_file = shlex.quote(str(plan.file))
+    plan_file = format_word(plan.file)
     if not run_id:
         return f"correct {file.plan_key} in {plan_file}"
     if copy_path:
-        copy = shlex.quote(copy_path)
+        copy = format_word(copy_path)
         return f"cp {plan_file} {copy}, correct {file.plan_key} in {copy}, then: runbook resume {run_id} --plan {copy}"
     option = "--identity-file" if file.is_identity_file else "--known-hosts-file"
     adopt = adopt_command(file.places[0], run_id, omit_option=option)
@@ -184,8 +184,8 @@ def _missing_file_finding(file: _LoginFile, reason: str, correction: str) -> Fin
         test_login = lab_network.keep_within_lab(test_login, first_host.ssh.known_hosts_file)
         remedy = f"{correction}; to test a key: {test_login}"
     else:
-        hosts = " ".join(shlex.quote(place.host) for place in file.places)
-        keyscan = f"ssh-keyscan{port_option} {hosts} >> {shlex.quote(str(file.path))}"
+        hosts = [place.host for place in file.places]
+        keyscan = format_command(t"ssh-keyscan{port_option:shell} {hosts} >> {file.path}")
         keyscan = lab_network.keep_within_lab(keyscan, file.path)
         remedy = (
             f"{correction}; or create the file, and compare its keys with those that "

@@ -1,5 +1,7 @@
 """The endpoint of the kubelet's runtime: each shell on a host exports it, and typed commands get it if they need it."""
 
+# ruff: noqa: TID251 - what is quoted here is executed, not printed
+
 from __future__ import annotations
 
 import re

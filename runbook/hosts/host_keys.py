@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from pathlib import Path
 
 from runbook.base.lab_network import keep_within_lab
-from runbook.base.pasting import format_command
+from runbook.base.pasting import format_command, format_word
 from runbook.base.sshsig import blob_fingerprint
 from runbook.hosts.known_hosts import AUTHORITY, does_encoding_hide_entry, known_hosts_option
 from runbook.hosts.route import Hop
@@ -24,7 +23,7 @@ def manual_login_command(hop: Hop, command: str = "true", *options: str) -> str:
     }
     arguments = [word for option in options for word in ("-o", option)]
     arguments += [word for flag, value in flags.items() if value for word in (flag, value)]
-    login = shlex.join(["ssh", *arguments, f"{settings.user}@{address.host}", command])
+    login = format_command(t"ssh {arguments} {settings.user}@{address.host} {command}")
     return keep_within_lab(login, Path(address.known_hosts_file))
 
 
@@ -34,7 +33,7 @@ def describe_untrusted(hop: Hop, text: str, cause: HostFailureCause = HostFailur
     known = hop.known_keys
     if cause is HostFailureCause.KEY_UNKNOWN and (trouble := _find_encoding_trouble(hop)):
         return trouble
-    file = shlex.quote(str(known.file))
+    file = format_word(known.file)
     preparation = (
         f"ssh-keygen -R '{known.name}' -f {file} && " if cause is HostFailureCause.KEY_CHANGED and known.keys else ""
     )
@@ -125,5 +124,5 @@ def _describe_certified(hop: Hop) -> HostFailure:
         f"{known.file} trusts {known.name} through a certificate authority ({AUTHORITY}), which only ssh can check, "
         f"but {reason}. Change that, or use ssh to add the host's own keys to the file"
     )
-    fix = f"{print_keys} | sed 's/^/{known.name} /' >> {shlex.quote(str(known.file))}"
+    fix = f"{print_keys} | sed 's/^/{known.name} /' >> {format_word(known.file)}"
     return HostFailure(text, HostFailureCause.KEY_CERTIFIED, fix=fix)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import json
 import queue
-import shlex
 import threading
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -13,6 +12,7 @@ from datetime import UTC, datetime
 from functools import partial
 from typing import NamedTuple
 
+from runbook.base.pasting import format_command
 from runbook.base.text import rfc3339
 from runbook.hosts import (
     copy_progress,
@@ -272,9 +272,9 @@ class SshHosts:
     def _format_intent(self, key: str, action: Action) -> str:
         """Return one line of JSON that describes the action to be started, without its secrets."""
         if isinstance(action, Command):
-            description = shlex.join(str(word) for word in action.argv)
+            description = format_command(t"{list(action.argv)}")
         else:
-            description = f"upload {shlex.quote(action.dest)} sha256 {action.sha256}"
+            description = format_command(t"upload {action.dest} sha256 {action.sha256}")
         timestamp = rfc3339(datetime.now(UTC), "milliseconds")
         return json.dumps({"key": key, "action": description, "epoch": self._claim.epoch, "at": timestamp})
 

@@ -4,6 +4,8 @@ Many logins run at once, so their questions come here (:mod:`runbook.hosts.askpa
 the user's own ``SSH_ASKPASS``, or on the terminal. A key's passphrase stays in memory, so that it is typed only once.
 """
 
+# ruff: noqa: TID251 - what is quoted here is executed, not printed
+
 from __future__ import annotations
 
 import contextlib

@@ -7,6 +7,8 @@ and cannot read the data that follows; so one shell can run several scripts in t
 exits too, because the failure would otherwise go unnoticed.
 """
 
+# ruff: noqa: TID251 - what is quoted here is executed, not printed
+
 from __future__ import annotations
 
 import base64

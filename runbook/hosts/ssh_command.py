@@ -1,5 +1,7 @@
 """Command lines for the system's ``ssh``. It reads the user's configuration; the plan and our own needs come first."""
 
+# ruff: noqa: TID251 - what is quoted here is executed, not printed
+
 from __future__ import annotations
 
 import shlex

@@ -6,6 +6,8 @@ block within the file ends with it (``man ssh_config``, "Include"). Paramiko doe
 written as one ``Match`` with the conditions of both.
 """
 
+# ruff: noqa: TID251 - what is quoted here is executed, not printed
+
 from __future__ import annotations
 
 import getpass

@@ -6,7 +6,6 @@ import contextlib
 import fcntl
 import json
 import os
-import shlex
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -17,6 +16,7 @@ from typing import Any
 from runbook.base import lab_network
 from runbook.base.background import await_result, run_in_thread
 from runbook.base.lab_network import ROOT
+from runbook.base.pasting import format_command
 from runbook.lab.errors import LabError, LabUsageError
 from runbook.lab.layout import Host, Layout, address_on_link, chosen_name, make_hosts
 from runbook.lab.privileges import require_root_on_linux
@@ -181,9 +181,8 @@ class LabHandle:
         out = result.stdout.decode(errors="replace")
         err = result.stderr.decode(errors="replace")
         if check and result.returncode != 0:
-            raise LabError(
-                f"{host}: `{shlex.join(argv)}` exited with {result.returncode}: {(err or out).strip()[-500:]}"
-            )
+            command = format_command(t"{list(argv)}")
+            raise LabError(f"{host}: `{command}` exited with {result.returncode}: {(err or out).strip()[-500:]}")
         return subprocess.CompletedProcess(list(argv), result.returncode, out, err)
 
     def exec_bytes(

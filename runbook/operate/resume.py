@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -10,6 +9,7 @@ from pathlib import Path
 
 from runbook.base import terminal
 from runbook.base.errors import RepeatCommand, RunbookError
+from runbook.base.pasting import format_word
 from runbook.base.text import listed
 from runbook.guidance.ignored_checks import OPTION, require_ignorable
 from runbook.model.events import Event
@@ -112,7 +112,7 @@ def warn_of_unused_edits(run: runs.Run, named_plan: Plan) -> None:
     if edited_keys := [f"spec.{key}" for key in keys if getattr(named_plan, key) != getattr(run_plan, key)]:
         terminal.warn(
             f"{named_plan.file} differs from the run's plan in {listed(edited_keys)}. The run ignores these "
-            f"differences, unless you add --plan {shlex.quote(str(named_plan.file))}"
+            f"differences, unless you add --plan {format_word(named_plan.file)}"
         )
 
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import platform
 import secrets
-import shlex
 import sys
 import traceback
 from datetime import UTC, datetime
 
 from runbook import __version__
+from runbook.base.pasting import format_command
 from runbook.base.redaction import redact
 from runbook.runs.directory import open_private, state_dir
 
@@ -27,5 +27,5 @@ def write_report(error: BaseException) -> str:
 
 def _format_report(error: BaseException) -> str:
     system = f"runbook {__version__}, Python {platform.python_version()}, {platform.platform()}"
-    command_line = shlex.join(["runbook", *sys.argv[1:]])
+    command_line = format_command(t"runbook {sys.argv[1:]}")
     return redact("\n".join([system, command_line, "", *traceback.format_exception(error)]))

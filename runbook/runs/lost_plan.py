@@ -7,14 +7,13 @@ the hosts, with the logins from any plan of the run that is left.
 from __future__ import annotations
 
 import hashlib
-import shlex
 from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from runbook.base import files
 from runbook.base.errors import NextStep, RepeatCommand, RunbookError
-from runbook.base.pasting import format_command
+from runbook.base.pasting import format_command, format_word
 from runbook.model.command_lines import adopt_command
 from runbook.model.run_status import RunStatus
 from runbook.planfile import load as planfile
@@ -28,7 +27,7 @@ if TYPE_CHECKING:
 
 def quoted_plan_path(history: RunHistory) -> str:
     """The path of the plan that the run began with, quoted for a shell."""
-    return shlex.quote(str(history.header.get("plan_file") or "PLAN"))
+    return format_word(history.header.get("plan_file") or "PLAN")
 
 
 def plan_arguments(history: RunHistory) -> str:
@@ -70,7 +69,7 @@ def _restore_plan_command(run: Run, history: RunHistory) -> str:
     file = Path(str(history.header.get("plan_file", "")))
     if _is_approved(file, history):
         return NextStep(
-            f"cp {quoted_plan_path(history)} {shlex.quote(str(run.plan_path))}",
+            format_command(t"cp {file} {run.plan_path}"),
             "restores the approved plan, and overwrites any edits",
         )
     node = next(_login_candidates(run, history, file), None)

@@ -8,10 +8,10 @@ The record of a fork has no signature at all, so it changes a choice only if a h
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 
+from runbook.base.pasting import format_word
 from runbook.model.fork import Forks
 from runbook.model.snapshot_url import accepting_unsigned
 from runbook.planfile.sources import store_file_url
@@ -52,7 +52,7 @@ class Unconfirmed(Unsigned):
 
 
 def _describe_offers(offers: Mapping[str, str]) -> str:
-    return "; ".join(f"--snapshot {shlex.quote(source)} {note}" for source, note in offers.items())
+    return "; ".join(f"--snapshot {format_word(source)} {note}" for source, note in offers.items())
 
 
 def require_confirmed(store: Store, forks: Forks, choose: Callable[[Forks], str]) -> None:

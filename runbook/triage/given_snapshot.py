@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from runbook.base import scratch
 from runbook.base.errors import Refused
+from runbook.base.pasting import format_word
 from runbook.cluster.identity import BY_WORKLOADS, ClusterMarks, ClusterProfile, SetupStage
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.upload import SourceError
@@ -133,7 +133,7 @@ def _offer_named_file(backups: Backups, cluster: ClusterFacts, disks: Sequence[D
         damage = "; ".join(filter(None, (given.damage, *doubts)))
         backups.given = replace(given, damage=damage, is_database=not (snapshot.facts.has_trailer or flaw))
     elif _is_worth_opening(cluster):
-        why = f"{given.url} could not be downloaded; `runbook snapshot verify {shlex.quote(given.url)}` shows why"
+        why = f"{given.url} could not be downloaded; `runbook snapshot verify {format_word(given.url)}` shows why"
         backups.unreadable = UnreadSource(given.url, describe_missing_key(given) or why)
     elif given.revision is None:
         copy = replace(copy, unusable="it was not read, because the members have their data")

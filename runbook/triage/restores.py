@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -11,6 +10,7 @@ from urllib.parse import unquote
 
 from runbook.base import age_keys, invocation
 from runbook.base.errors import NextStep, RunbookError
+from runbook.base.pasting import format_command, format_word
 from runbook.base.text import list_first_few, listed
 from runbook.cluster.repair_files import describe_reset
 from runbook.discovery.draft import preview_command, run_command
@@ -126,7 +126,7 @@ def with_plan_for_newer(
         move = by_hand("copy its directory to the same place on a member's host, and run triage again")
         return replace(newer_copy, way=replace(newer_copy.way, steps=(move,)))
     file = (writer.out or Path()).absolute() / f"{plan_name}-{newer_copy.copy.snapshot.sha256[:8]}.db"
-    command = f"(umask 077; {ssh_command(host.place, 'cat', path)} > {shlex.quote(str(file))})"
+    command = format_command(t"(umask 077; {ssh_command(host.place, 'cat', path):shell} > {file})")
     fetch = NextStep(command, "downloads that copy; the file contains every Secret, so delete it afterwards")
     local_copy = replace(
         newer_copy.copy, source=file.as_uri(), snapshot=replace(newer_copy.copy.snapshot, url=file.as_uri())
@@ -306,21 +306,10 @@ def _with_extract(way: Way, cluster: ClusterFacts, plan: _DraftedPlan) -> Way:
     origin = plan.init.origin
     existing_file = plan.file if way.plan else origin and origin.plan.file
     hosts_file = existing_file or plan.file.with_name(f"{namespace}-hosts.yaml")
-    words = (
-        "runbook",
-        "snapshot",
-        "extract",
-        way.source,
-        "--plan",
-        str(hosts_file),
-        "-n",
-        namespace,
-        "-o",
-        f"{namespace}.yaml",
-    )
+    options = {"--plan": hosts_file, "-n": namespace, "-o": f"{namespace}.yaml"}
     return replace(
         way,
-        extract=shlex.join(words),
+        extract=format_command(t"runbook snapshot extract {way.source} {options}"),
         before_extract="" if existing_file else init_command(plan.init, hosts_file).command,
     )
 
@@ -345,7 +334,7 @@ def _steps_to_run(way: Way, situation: Situation, plan: _DraftedPlan, setting: _
     at_once = setting.at_once
     if way.id is Cure.POINT and situation.cluster.has_quorum and way.source.startswith("member://"):
         at_once |= situation.facts.largest_database >= early_copy.LARGE_BYTES  # etcd could compact during a preview
-    name = shlex.quote(str(plan.file))
+    name = format_word(plan.file)
     if not at_once:
         yield NextStep(
             preview_command(plan.made.draft, plan.hosts, name),

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 
+from runbook.base.pasting import format_command
 from runbook.base.text import listed
 from runbook.cluster.data_location import DataLocation, OpenDatabase
 from runbook.hosts.commands import ssh_command
@@ -77,7 +77,7 @@ def _advise_on_unmounted(member: MemberFacts, process: EtcdProcess, location: Da
     first = location.unmounted[0]
     says = f"on {member.name}, {'; '.join(map(str, location.unmounted))}: that disk may have etcd's data"
     remedy = f"if that disk is gone for good, or has only outdated data, {first.removal_advice} instead"
-    mounts = [shlex.join(mount.mount_command) for mount in location.unmounted]
+    mounts = [format_command(t"{mount.mount_command}") for mount in location.unmounted]
     does = f"stops etcd on {member.name}, and mounts the disk, which hides what {first.point} has now"
     if first.point in _SYSTEM_MOUNT_POINTS:
         does += "; then reboot the host, because other services keep their files there"
@@ -109,7 +109,7 @@ def _add_save_command(advice: Advice, member: MemberFacts, process: EtcdProcess,
     The first copy proves that there is room. Only the second one, after the stop, is consistent.
     """
     directory = _directory_for_copy(member, database)
-    copy = f"install -D -m 600 /proc/self/fd/3 {shlex.quote(f'{directory}/snap/db')}"
+    copy = format_command(t"install -D -m 600 /proc/self/fd/3 {directory}/snap/db")
     command = _format_ssh_command(member, f"exec 3< {database.link}", copy, *process.stop_commands, copy)
     does = (
         f"stops etcd on {member.name}, and saves its database in {directory}; that copy contains every Secret, so "

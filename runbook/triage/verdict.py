@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum, auto
@@ -10,6 +9,7 @@ from itertools import takewhile
 
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
+from runbook.base.pasting import format_word
 from runbook.base.text import list_first_few, listed, plural, printable
 from runbook.model.services import COMPONENTS
 from runbook.sources import newer_copies
@@ -424,7 +424,7 @@ def _describe_with_plan(newer: NewerOption) -> str:
 
 def _steps_before_plan(way: Way) -> list[NextStep]:
     """Return the steps without which a way's plan must not be run."""
-    return list(takewhile(lambda step: shlex.quote(way.plan) not in step.command, way.steps))
+    return list(takewhile(lambda step: format_word(way.plan) not in step.command, way.steps))
 
 
 def _first_open(ways: Sequence[Way], *ids: Cure) -> Way | None:

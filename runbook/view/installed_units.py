@@ -80,7 +80,7 @@ def require_no_other_plan(plan: Path, services: Sequence[str], directory: Path |
 def _removal_command(services: Sequence[Path], place: Path) -> str:
     timers = [service.with_suffix(".timer") for service in services]
     timers = [timer for timer in timers if timer.exists()]
-    remove = shlex.join(["rm", "--", *map(str, (*timers, *services))])
+    remove = format_command(t"rm -- {[*timers, *services]}")
     if place != SYSTEM_UNIT_DIRECTORY:
         return remove
     sudo = "" if os.geteuid() == 0 and "SUDO_USER" not in os.environ else "sudo "

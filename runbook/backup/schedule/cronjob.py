@@ -12,7 +12,6 @@ has no series, so one more rule fires if both sources are missing.
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterator, Sequence
 from typing import Any
 from urllib.parse import urlsplit
@@ -20,7 +19,7 @@ from urllib.parse import urlsplit
 from runbook.backup.origin import CA_FILES
 from runbook.backup.schedule.naming import ValidSchedule, schedule_error
 from runbook.base.errors import NextStep
-from runbook.base.pasting import format_command
+from runbook.base.pasting import format_command, format_word
 from runbook.cluster.kubeadm_certificates import kubeadm_pki_directory
 from runbook.model.backup_plan import Backup
 from runbook.model.durations import format_duration
@@ -61,7 +60,7 @@ def render_cronjob(valid_schedule: ValidSchedule) -> str:
     # In another layout than kubeadm's, push would not find the CA, and warn each time.
     ca = files.get("cacert") if node.paths.etcd_ca == f"{kubeadm_pki_directory(node)}/{CA_FILES[0]}" else None
     values = valid_schedule.template_values | {
-        "file_word": shlex.quote(backup.file.name),
+        "file_word": format_word(backup.file.name),
         "secret": schedule.secret or None,
         "signing_secret": _name_signing_secret(backup) if backup.sign else None,
         "signing_directory": SIGNING_DIRECTORY if backup.sign else None,
@@ -85,7 +84,7 @@ def render_cronjob(valid_schedule: ValidSchedule) -> str:
         "new_tool": None if is_before_3_6 else "etcdutl",
         "etcd_version": version,
         "pushed_ca": ca,
-        "pki": f" --pki {shlex.quote(kubeadm_pki_directory(node))}" if ca else "",
+        "pki": f" --pki {format_word(kubeadm_pki_directory(node))}" if ca else "",
         "directory": valid_schedule.directory or None,
     }
     return fill(__package__, "cronjob.yaml", values, _quote)
@@ -93,8 +92,9 @@ def render_cronjob(valid_schedule: ValidSchedule) -> str:
 
 def signing_secret_command(backup: Backup) -> str:
     """Return the command that puts the plan's signing key into the Secret that the CronJob reads."""
-    words = ["kubectl", "-n", backup.schedule.namespace, "create", "secret", "generic", _name_signing_secret(backup)]
-    return shlex.join([*words, f"--from-file={SIGNING_ENTRY}={backup.sign}"])
+    namespace = backup.schedule.namespace
+    from_file = f"--from-file={SIGNING_ENTRY}={backup.sign}"
+    return format_command(t"kubectl -n {namespace} create secret generic {_name_signing_secret(backup)} {from_file}")
 
 
 def _name_signing_secret(backup: Backup) -> str:
@@ -103,7 +103,7 @@ def _name_signing_secret(backup: Backup) -> str:
 
 def render_alerts(valid_schedule: ValidSchedule) -> str:
     """Return the PrometheusRule."""
-    file = shlex.quote(str(valid_schedule.backup.file)).replace("{{", '{{ "{{" }}')  # begins a Prometheus template
+    file = format_word(valid_schedule.backup.file).replace("{{", '{{ "{{" }}')  # begins a Prometheus template
     follow = valid_schedule.backup.follow
     values = valid_schedule.template_values | {
         "plan_file": file,

@@ -1,5 +1,7 @@
 """The script that installs and starts the units of a backup plan. Anybody with sudo can run it."""
 
+# ruff: noqa: TID251 - what is quoted here is executed, not printed
+
 from __future__ import annotations
 
 import os

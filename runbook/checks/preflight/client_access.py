@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import posixpath
 import re
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from runbook.base.pasting import format_command
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS
 from runbook.checks.facts.host import CERTIFICATES, CONFIG, member_configs
 from runbook.checks.preflight.certificates import CertificateCheck, certificates_for_plan
@@ -233,7 +233,7 @@ def issue_root_pair(node: Node) -> str:
     ca_key = f"{ca.removesuffix('.pem')}-key.pem" if ca.endswith(".pem") else f"{ca.removesuffix('.crt')}.key"
     request = ("openssl", "req", "-new", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=root", "-keyout", key)
     sign = ("openssl", "x509", "-req", "-days", "365", "-CA", ca, "-CAkey", ca_key, "-CAcreateserial")
-    return ssh_command(node, "sh", "-c", f"{shlex.join(request)} | {shlex.join((*sign, '-out', certificate))}")
+    return ssh_command(node, "sh", "-c", format_command(t"{request} | {sign} -out {certificate}"))
 
 
 def root_pair_advice(node: Node) -> str:

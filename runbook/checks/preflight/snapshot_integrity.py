@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base import untrusted
 from runbook.base.errors import RunbookError
+from runbook.base.pasting import format_command
 from runbook.base.shell import Script
 from runbook.base.text import size
 from runbook.base.untrusted import parse_digits
@@ -71,7 +71,7 @@ def save_on_host_commands(target: Target) -> list[str]:
     if not (target.plan.tools.upload and "etcdctl" in tools.tools_in_directory(target.plan.tools.upload)):
         return [runtime_command(target.node, "sh", "-c", RUN_ANY_ETCDCTL, target.plan.tools.etcdctl, *words)]
     receive = ssh_command(target.node, "dd", f"of={UPLOADED_ETCDCTL_PATH}", "status=none")
-    copy = f"{receive} < {shlex.quote(str(target.plan.tools.upload / 'etcdctl'))}"
+    copy = format_command(t"{receive:shell} < {target.plan.tools.upload / 'etcdctl'}")
     return [
         f"{copy} && {ssh_command(target.node, 'chmod', '700', UPLOADED_ETCDCTL_PATH)}",
         f"{ssh_command(target.node, UPLOADED_ETCDCTL_PATH, *words)} && "

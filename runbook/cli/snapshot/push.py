@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shlex
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -15,6 +14,7 @@ from runbook.backup.origin import read_origin
 from runbook.backup.plain_snapshots import Destination
 from runbook.backup.push import push as push_snapshot
 from runbook.base.errors import Refused, UsageError
+from runbook.base.pasting import format_word
 from runbook.base.text import size
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ALLOW_UNENCRYPTED, ENDPOINT, NEW_CLUSTER, OUTPUT, REGION, STORE
@@ -133,5 +133,5 @@ def _require_name_or_plan(location: StoreArgument, cluster: str, recipients: tup
         )
     if location.backup is None and (fault := check_plan_name(cluster)):
         meaning = "--name is the cluster's name: the snapshot's name begins with it, and prune selects by it"
-        message = f"--name {shlex.quote(cluster)} {fault}" if cluster else "--name is missing"
+        message = f"--name {format_word(cluster)} {fault}" if cluster else "--name is missing"
         raise UsageError(message, reference="cluster-name-needed", meaning=meaning, **error_fields)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shlex
 from pathlib import Path
 
 import click
@@ -127,4 +126,4 @@ def _make_install_step(backup: Backup, script: Path) -> NextStep:
     note = "read it first: it installs and starts the units, and tries each job once"
     if install_script.find_credential_prefix(backup, os.environ):
         note += ". The services get this shell's credentials, which must not be temporary ones"
-    return NextStep(shlex.join(["sh", str(script.absolute())]), note)
+    return NextStep(format_command(t"sh {script.absolute()}"), note)

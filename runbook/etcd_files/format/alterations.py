@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import hashlib
 import os
-import shlex
 from collections.abc import Iterator
 
+from runbook.base.pasting import format_command
 from runbook.base.text import plural
 from runbook.etcd_files.format.bolt import HEADER, MAGIC, META_PAGE, Database, NotBolt
 from runbook.etcd_files.format.file_kind import FileKind, is_text
@@ -46,7 +46,7 @@ def find_alteration(fd: int, size: int, path: str) -> FileKind | None:
 
 
 def _repairable(saw: str, filter_: str, path: str) -> FileKind:
-    command = f"(umask 077; set -C; {filter_} < {shlex.quote(path)} > repaired.db)"
+    command = format_command(t"(umask 077; set -C; {filter_:shell} < {path} > repaired.db)")
     command += " && runbook snapshot verify repaired.db"
     cause = "A terminal or a script altered the file; copy snapshots with scp, or with `kubectl exec` without -t."
     return FileKind(ALTERED, saw, f"{cause} To repair a copy of this file: {command}")

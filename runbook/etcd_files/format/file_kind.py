@@ -7,12 +7,12 @@ needed, because more of them could be a Secret.
 from __future__ import annotations
 
 import posixpath
-import shlex
 from collections.abc import Mapping
 from dataclasses import dataclass
 from urllib.parse import unquote
 
 from runbook.base.packing import TAR_MAGIC, detect_format
+from runbook.base.pasting import format_word
 from runbook.base.shell import load
 from runbook.etcd_files.format import encryption_tools
 from runbook.etcd_files.format.bolt import MAGIC
@@ -91,7 +91,7 @@ def identify_encrypted(head: bytes, path: str = "") -> FileKind | None:
     do = "Decrypt it with the key of the job that wrote it, and name the decrypted file as the source."
     if tool.decrypts:
         local_path = unquote(path.removeprefix("file://")) if path.startswith("file://") else path
-        file = shlex.quote(local_path) if local_path and "://" not in local_path else "FILE"
+        file = format_word(local_path) if local_path and "://" not in local_path else "FILE"
         command = f"(umask 077; set -C; {tool.decrypts} < {file} > {DECRYPTED_NAME})"
         do += f" The usual command is `{command}`, but your job may need other options."
     return FileKind(ENCRYPTED, f"it is encrypted with {tool.name}", do)

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import functools
-import shlex
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from runbook.base.errors import Refused
+from runbook.base.pasting import format_command
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of
 from runbook.etcd_files.objects import cleaning, controlled
 from runbook.etcd_files.objects.cleaning import field_at
@@ -133,4 +133,4 @@ def _read_reclaim_policy(index: Index, volume: str) -> str:
 
 
 def _freeing_command(volume: str) -> str:
-    return shlex.join(("kubectl", "patch", f"pv/{volume}", "--type=merge", "-p", _FORGET_UID))
+    return format_command(t"kubectl patch pv/{volume} --type=merge -p {_FORGET_UID}")

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import shlex
 import sys
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
@@ -13,7 +12,7 @@ from typing import NamedTuple
 
 from runbook.base import invocation
 from runbook.base.errors import NextStep, RepeatCommand, RunbookError, UsageError
-from runbook.base.pasting import format_command
+from runbook.base.pasting import format_command, format_word
 from runbook.base.state_directory import state_path, usual_state_path
 from runbook.base.text import columns, format_timestamp, visible
 from runbook.guidance import run_commands
@@ -261,7 +260,7 @@ def select_by_plan(plan: Plan, verb: str) -> Run:
 
 def no_open_run_error(plan: Plan) -> UsageError:
     """Return the error for a command that needs an open run of the plan on this machine."""
-    file = shlex.quote(str(plan.file))
+    file = format_word(plan.file)
     return UsageError(
         f"{plan.file} has no open run on this machine",
         reference="no-run-known",

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey
 from runbook.base.errors import NextStep, Refused, RepeatCommand, Unavailable
+from runbook.base.pasting import format_word
 from runbook.base.references import references
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.file_kind import DECRYPTED_NAME
@@ -45,7 +45,7 @@ class SourceUndecided(SnapshotUnavailable):
     """
 
     def __init__(self, problem: str, offers: Mapping[str, str], repair: str = "", *, reference: str = "") -> None:
-        choices = [f"--snapshot {shlex.quote(source)} {note}" for source, note in offers.items()]
+        choices = [f"--snapshot {format_word(source)} {note}" for source, note in offers.items()]
         remedy = "; ".join(filter(None, (repair.removesuffix("."), *choices)))
         super().__init__(problem, remedy[:1].lower() + remedy[1:], reference=reference)
         self.offers = offers

@@ -7,7 +7,6 @@ if the flaw stops its use, and otherwise warns. The readers raise the flaws that
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import IntEnum
@@ -87,7 +86,7 @@ class Flawed(Refused):
         self.flaw = flaw
         others = format_command(t"ls -l {Path(name).parent}")
         if "://" in name:
-            others = f"runbook snapshot list {shlex.quote(name.rpartition('/')[0])}"
+            others = format_command(t"runbook snapshot list {name.rpartition('/')[0]}")
         super().__init__(
             flaw.describe(name),
             reference=flaw.reference,

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import posixpath
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from runbook.base.errors import NextStep
+from runbook.base.pasting import format_command
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.hosts.commands import ssh_command
@@ -295,8 +295,8 @@ def kubelet_rotation(facts: Facts) -> Iterator[Problem]:
     """
     for host in facts.hosts:
         for path in host.certificates.not_links if host.certificates else ():
-            directory, name = map(shlex.quote, posixpath.split(path))
-            script = f"cd {directory} && cp -p {name} kept.pem && ln -sf kept.pem {name}"
+            directory, name = posixpath.split(path)
+            script = format_command(t"cd {directory} && cp -p {name} kept.pem && ln -sf kept.pem {name}")
             command = ssh_command(host.place, "sh", "-c", script)
             yield CANNOT_ROTATE.report(
                 host.name,

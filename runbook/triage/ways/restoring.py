@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import shlex
 from abc import abstractmethod
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from runbook.base.pasting import format_word
 from runbook.base.text import listed
 from runbook.guidance import measured_outage
 from runbook.members.recovery.moment import rfc3339
@@ -240,7 +240,7 @@ def _advise_starting(situation: Situation, member: MemberFacts, daemon: str) -> 
     if daemon == KUBELET:
         return f"{work} with `systemctl start kubelet`"
     if host and host.kubelet and host.kubelet.runtime:
-        return f"{work} with `systemctl start {shlex.quote(host.kubelet.runtime.unit)}`"
+        return f"{work} with `systemctl start {format_word(host.kubelet.runtime.unit)}`"
     return f"{work} with `systemctl start` and the name of its unit"
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeGuard
 
+from runbook.base.pasting import format_word
 from runbook.base.redaction import Secret
 from runbook.base.shell import Script
 from runbook.model.step import Action, Command, Upload
@@ -21,8 +21,8 @@ def quote(word: str | Secret) -> str:
     rest = word
     for placeholder in PLACEHOLDERS:
         rest = rest.replace(placeholder, "")
-    harmless = word and (not rest or shlex.quote(rest) == rest)
-    return word if harmless else shlex.quote(word)
+    harmless = word and (not rest or format_word(rest) == rest)
+    return word if harmless else format_word(word)
 
 
 class ScriptNames:

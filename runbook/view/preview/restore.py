@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
+from runbook.base.pasting import format_command
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.comparison.amount import Counted, LossAmount, Uncounted, describe_gap, parse_amount
 from runbook.comparison.changes import VERBS
@@ -86,9 +86,6 @@ def _format_diff_command(screen: Screen, plan: Plan, loss_findings: Sequence[Fin
         options = [pair for pair in query.split("&") if pair and not pair.startswith(("until=", "force="))]
         options.append(f"until={revision}")
         source_argument = f"{place}?{'&'.join(options)}" if revision else source.source
-    words = ["runbook", "snapshot", "diff", source_argument, file]
-    if "://" in source_argument:
-        words += ["--plan", file]
-    return screen.commands(
-        [NextStep(shlex.join(words), "lists every object, with --all also those whose status alone differs")]
-    )
+    options_for_url = {"--plan": file if "://" in source_argument else ""}
+    diff = format_command(t"runbook snapshot diff {source_argument} {file} {options_for_url}")
+    return screen.commands([NextStep(diff, "lists every object, with --all also those whose status alone differs")])

@@ -5,13 +5,12 @@ from __future__ import annotations
 import itertools
 import os
 from collections.abc import Iterator, Mapping
-from shlex import quote
 from typing import Any
 
 from runbook.base import invocation
 from runbook.base.errors import NextStep, format_closing
 from runbook.base.layout import Screen
-from runbook.base.pasting import format_command, without_backticks
+from runbook.base.pasting import format_command, format_word, without_backticks
 from runbook.base.plain_data import to_plain
 from runbook.base.state_directory import state_path
 from runbook.base.text import listed, plural, printable
@@ -162,7 +161,7 @@ def _repair_tasks(history: RunHistory, plan: Plan | None) -> Iterator[str]:
         if plan and not plan.is_stacked:
             unit = plan.runs_as.unit_of(API_SERVER)
             how = (
-                f"type `systemctl restart {quote(unit)}`"
+                f"type `systemctl restart {format_word(unit)}`"
                 if unit
                 else "stop its container, and the kubelet starts it again"
             )
@@ -445,7 +444,7 @@ def _name_plan_file(history: RunHistory) -> str:
     file = str(history.header.get("plan_file", ""))
     if not os.path.isfile(file):
         return "PLAN"
-    return quote(file.removeprefix(f"{os.getcwd()}/"))
+    return format_word(file.removeprefix(f"{os.getcwd()}/"))
 
 
 def _format_labelled(label: str, content: str) -> list[str]:

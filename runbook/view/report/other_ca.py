@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator
 
+from runbook.base.pasting import format_command
 from runbook.hosts.commands import as_root
 from runbook.model.finding import OLD_CLUSTER_INFO, OTHER_CA
 from runbook.model.generation import RESTORED_DATA
@@ -35,4 +35,5 @@ def list_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, str
 
 
 def _task(task_id: str, why: str, node: Node, words: tuple[str, ...]) -> dict[str, str]:
-    return {"id": task_id, "why": why, "on": node.name, "command": shlex.join(as_root(node.ssh, words)), "when": ""}
+    command = format_command(t"{as_root(node.ssh, words)}")
+    return {"id": task_id, "why": why, "on": node.name, "command": command, "when": ""}

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import contextlib
-import shlex
 from dataclasses import replace
 
+from runbook.base.pasting import format_command
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd
 from runbook.cluster.clients import etcdctl, etcdctl_by_hand
@@ -35,7 +35,7 @@ def _describe_alarm(target: Target) -> str:
     """Describe the alarm NOSPACE and how to clear it. The text is the same for all hosts, so that it is shown once."""
     nodes = target.plan.nodes
     disarm = etcdctl_by_hand(replace(target, host=nodes[0]), "alarm", "disarm")
-    accept = shlex.join(accept_arguments([node.name for node in nodes]))
+    accept = format_command(t"{accept_arguments(node.name for node in nodes)}")
     return (
         f"etcd has raised the alarm {NOSPACE}, and refuses every write, because the data exceeds its quota. "
         "Raise --quota-backend-bytes in etcd's manifest on every machine, and wait until etcd has restarted. "
