@@ -63,11 +63,16 @@ class StoreArgument:
         """Whether a restore plan is for new machines."""
         return bool(self.restore and self.restore.fresh_hosts)
 
-    def command_line(self, command: str) -> str:
-        """Return a ``runbook snapshot`` command for this store."""
+    def list_command(self) -> str:
+        """Return the command that lists this store."""
         if self.backup or self.restore:
-            return snapshot_command(command, self.argument)
-        return store_command(command, self.location)
+            return advise_listing(self.argument)
+        return store_command("list", self.location)
+
+
+def advise_listing(plan: str | Path) -> NextStep:
+    """Return the command that lists a plan's store, with those of the user's options that it takes."""
+    return RepeatCommand.with_verb("snapshot list", {"PLAN_OR_URL": plan})
 
 
 @contextlib.contextmanager
@@ -184,9 +189,9 @@ class SnapshotRequest:
     def list_command(self) -> str:
         """Return the command that lists the snapshot's store, or the directory of a local file."""
         if self.is_plan:
-            return snapshot_command("list", self.argument)
+            return advise_listing(self.argument)
         if self.argument.startswith("host://") and self.hosts:
-            return snapshot_command("list", str(self.hosts.file))
+            return advise_listing(self.hosts.file)
         url = f"file://{quote(str(Path(self.argument).absolute().parent))}"
         directory = self.argument.partition("?")[0]
         if os.path.isdir(directory):
@@ -225,7 +230,7 @@ def resolve_latest_data(
     plan: str, identity_file: Path | None, endpoint: str, region: str, tell: Tell
 ) -> SnapshotRequest:
     """Return the request for the latest data of a backup plan's store."""
-    refuse_restore_plan(Path(plan), "snapshot verify")
+    refuse_restore_plan(Path(plan), "FILE_OR_URL")
     backup = load_backup_plan(Path(plan), tell)
     location = replace(backup.store, endpoint=endpoint or backup.store.endpoint, region=region or backup.store.region)
     keys = load_identities(identity_file or choose_identity_file(backup.drill.identity_file if backup.drill else None))
@@ -272,8 +277,3 @@ def plan_needed_error(argument: str, command: str) -> UsageError:
         meaning="only a plan names the cluster and says which snapshots to keep",
         next=(NextStep(f"runbook snapshot {command} PLAN", "replace PLAN with the file of your backup plan"),),
     )
-
-
-def snapshot_command(command: str, argument: str) -> str:
-    """Return a ``runbook snapshot`` command for this plan or store."""
-    return format_command(t"runbook snapshot {command} {argument}")

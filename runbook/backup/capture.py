@@ -10,6 +10,7 @@ import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
+from runbook.backup.arguments import advise_listing
 from runbook.backup.etcd_tools import LocalTool
 from runbook.base.errors import HostLocked, Refused, RepeatCommand, RunbookError
 from runbook.base.shell import load
@@ -254,7 +255,7 @@ class Capture:
             facts=f"no snapshot was stored, {leftovers}",
             meaning="the cluster is unchanged; the previous snapshot is still the newest",
             next=(
-                format_command(t"runbook snapshot list {self._request.target.plan.file}"),
+                advise_listing(self._request.target.plan.file),
                 RepeatCommand.unchanged("once the problem is fixed"),
             ),
         )

@@ -12,12 +12,12 @@ from datetime import UTC, datetime
 from functools import partial
 
 from runbook.backup import differing_members
+from runbook.backup.arguments import advise_listing
 from runbook.backup.capture import TIDY, capture_directory
 from runbook.backup.etcd_tools import upload_names
 from runbook.backup.unfinished_run import Ask, lock_question, locked_error, parse_holder, require_no_outage
 from runbook.base import untrusted
 from runbook.base.errors import HostLocked, Refused, RepeatCommand
-from runbook.base.pasting import format_command
 from runbook.checks.preflight import client_access, etcd_tools, workspace
 from runbook.cluster import etcd, kubeadm_certificates, open_database, tools
 from runbook.cluster.etcd import EndpointStatus
@@ -409,7 +409,7 @@ def _no_member_error(backup: Backup, reports: Sequence[_HostReport]) -> Refused:
         reference="no-member-fit",
         facts="no snapshot was taken, and nothing was changed",
         meaning="the previous snapshot is still the newest",
-        next=(snapshot_command("list", backup), RepeatCommand.unchanged("once one member is fixed")),
+        next=(advise_listing(backup.file), RepeatCommand.unchanged("once one member is fixed")),
     )
 
 
@@ -422,8 +422,3 @@ def _several_clusters_error(backup: Backup, candidates: Sequence[_HostReport]) -
         meaning="a member was restored or started alone; only you can say which cluster to save",
         next=(RepeatCommand.unchanged("with a plan that has only the nodes of one cluster"),),
     )
-
-
-def snapshot_command(command: str, backup: Backup) -> str:
-    """Return a ``runbook snapshot`` command for this plan."""
-    return format_command(t"runbook snapshot {command} {backup.file}")

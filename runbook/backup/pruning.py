@@ -355,7 +355,7 @@ def prune(
     removed: list[str] = []
     locked: list[str] = []
     meaning = "snapshots that were reported as removed are gone; all others are unchanged"
-    with translate_errors([store_argument.command_line("list")], meaning):
+    with translate_errors([store_argument.list_command()], meaning):
         contents = pruner.read_catalogue()
         for warning in store_argument.store.missing_disks():
             tell(f"warning: {warning}")

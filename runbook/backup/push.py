@@ -64,7 +64,7 @@ def push(
     backup = store_argument.backup
     name = destination.cluster
     store_argument.store.extend_retries()
-    with translate_errors([store_argument.command_line("list")]):
+    with translate_errors([store_argument.list_command()]):
         _retry_if_full(store_argument, tell, store_argument.store.require_writable)
         warnings = store_argument.store.covering_disks()
         earlier = EarlierSnapshots.read(destination, lambda: catalogue.read(store_argument.store, datetime.now(UTC)))
@@ -93,7 +93,7 @@ def push(
                 signing_key=signing.key,
             )
 
-        with translate_errors([store_argument.command_line("list")]):
+        with translate_errors([store_argument.list_command()]):
             sidecar = _retry_if_full(store_argument, tell, ship)
     if stale_warning:
         warnings.append(stale_warning)

@@ -15,10 +15,11 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from runbook.backup.arguments import SnapshotRequest, Tell, snapshot_command, translate_errors
+from runbook.backup.arguments import SnapshotRequest, Tell, translate_errors
 from runbook.backup.verify_log import VerifiedLog, find_followed_base, verify_log
 from runbook.base import formats
 from runbook.base.errors import NextStep, Refused, UsageError
+from runbook.base.pasting import format_command
 from runbook.base.redaction.typed import mask_input
 from runbook.base.text import plural, rfc3339, size
 from runbook.etcd_files import server_token
@@ -145,7 +146,7 @@ def find_bundle_refusal(proof: VerifiedSnapshot, source: SnapshotRequest) -> Ref
         reference="bundle-damaged",
         facts=f"the snapshot {proof.name} is intact",
         meaning=meaning,
-        next=(NextStep(snapshot_command("save", plan), "stores a new snapshot with a new bundle"),),
+        next=(NextStep(format_command(t"runbook snapshot save {plan}"), "stores a new snapshot with a new bundle"),),
     )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import Any
 
-from runbook.backup.arguments import StoreArgument, snapshot_command
+from runbook.backup.arguments import StoreArgument
 from runbook.backup.recovery_window import Period, RecoveryWindow
 from runbook.base import formats
 from runbook.base.errors import NextStep, Refused
@@ -153,7 +153,7 @@ def find_refusal(
     """Return the error unless ``?latest`` gives data of at most ``max_age`` seconds, and no drill speaks against it."""
     plan = argument.argument if argument.backup else "BACKUP-PLAN"
     save = NextStep(
-        snapshot_command("save", plan),
+        format_command(t"runbook snapshot save {plan}"),
         "on the machine that takes your backups: takes a snapshot now, or says why it cannot",
     )
     facts = "nothing was changed"

@@ -41,7 +41,7 @@ def drill_for_argument(argument: str, tell: Callable[[str], None]) -> Drill:
     if path.name.endswith((".db", *PACKED_SUFFIXES, *SEALED_SUFFIXES)) and not path.exists():
         raise UsageError(f"there is no file {path}", reference="file-unreadable")
     if path.suffix in (".yaml", ".yml", ".json") or not path.exists():
-        refuse_restore_plan(path, "drill")
+        refuse_restore_plan(path, "SOURCE")
         plan, warnings = load_backup(path) if read_kind(path, DRILL, BACKUP) == BACKUP else load_drill(path)
         for warning in warnings:
             tell(str(warning))

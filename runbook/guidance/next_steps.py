@@ -142,11 +142,11 @@ def describe_missing_run_dir(history: RunHistory, run_id: str, hosts: Sequence[s
     }
 
 
-def finish_without_command(run_id: str, silent_hosts: Sequence[str], *, discard_kept: bool = False) -> NextStep:
+def finish_without_command(run_id: str, silent_hosts: Sequence[str]) -> NextStep:
     """The command that closes a run without the hosts that do not answer."""
     they_are = "it is" if len(silent_hosts) == 1 else "they are"
     return NextStep(
-        f"runbook finish {run_id} --accept{' --discard-kept' if discard_kept else ''}",
+        f"runbook finish {run_id} --accept",
         f"closes the run without {', '.join(silent_hosts)}, if {they_are} gone for good",
     )
 

@@ -10,7 +10,6 @@ from runbook.base.redaction import redact
 from runbook.base.state_directory import state_path
 from runbook.base.text import group_hosts_by_message, listed, printable
 from runbook.hosts.commands import as_root
-from runbook.model.command_lines import step_arguments
 from runbook.model.own_step import LOCAL
 from runbook.model.plan import Plan
 from runbook.model.reason import COMMAND_FAILED, NOT_APPROVED, NOT_DONE, PAUSED
@@ -121,12 +120,6 @@ def with_approved_rollback(history: RunHistory, steps: tuple[NextStep, ...]) -> 
             offered.append(NextStep(f"{step.command} --approve-local {history.unapproved_digest}", note))
         offered.append(step)
     return tuple(offered)
-
-
-def step_options_of(history: RunHistory) -> list[str]:
-    """Return the options with which a new run pauses and skips as this one did."""
-    pause_at = [record.step.at for record in history.own_steps.values() if not record.step.is_in_plan]
-    return step_arguments(pause_at, [record.step.name for record in history.own_steps.values() if record.is_to_skip])
 
 
 def describe_never_run(history: RunHistory) -> str:

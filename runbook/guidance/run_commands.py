@@ -6,9 +6,11 @@ import contextlib
 import os
 from collections.abc import Sequence
 
-from runbook.base.errors import NextStep
+from runbook.base import typed_command
+from runbook.base.errors import NextStep, RepeatCommand
 from runbook.base.pasting import Prose, format_command
 from runbook.base.text import listed
+from runbook.base.typed_command import Changes
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.cluster import admission
 from runbook.cluster.admission import REENABLE_ADVICE
@@ -16,7 +18,7 @@ from runbook.comparison.count import LossCount
 from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
 from runbook.guidance.outage import may_have_second_cluster
 from runbook.model import check_ids
-from runbook.model.command_lines import accept_arguments
+from runbook.model.command_lines import accept_arguments, preview_of
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.plan import Paths
 from runbook.model.reason import BUMP_TOO_SMALL, MORE_AT_STAKE, NEWER_WRITES
@@ -27,8 +29,8 @@ from runbook.model.step import Effect
 from runbook.runs import journalled_stakes, migrations
 from runbook.runs.before_the_run import had_no_data, has_no_way_back, hosts_with_damaged_data, was_salvaged
 from runbook.runs.local_checks import local_plan_files
-from runbook.runs.lost_plan import plan_arguments, quoted_plan_path
-from runbook.runs.run_history import RunHistory
+from runbook.runs.lost_plan import quoted_plan_path
+from runbook.runs.run_history import SNAPSHOT_GIVEN, SNAPSHOT_OPTION, RunHistory
 
 
 def awaited_hosts(history: RunHistory) -> list[str]:
@@ -94,7 +96,7 @@ def _advice_by_state(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     if history.never_began:
         return (NextStep("runbook run PLAN", "starts a new run"),)
     if history.was_refused and (history.closed or not history.has_effect_begun(Effect.LOCKS)):
-        return new_run_advice(history)
+        return _new_run_advice(history)
     if history.closed:
         return _closed_run_advice(history, run_id)
     if history.finishing and history.status != RunStatus.ROLLING_BACK:  # an unfinished rollback does the removal itself
@@ -116,7 +118,7 @@ def _advice_by_state(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
 
 
 def _closed_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
-    steps = [NextStep(f"runbook report {run_id}")] if _has_changed_cluster(history) else [*new_run_advice(history)]
+    steps = [NextStep(f"runbook report {run_id}")] if _has_changed_cluster(history) else [*_new_run_advice(history)]
     if history.closed_without:
         note = f"once {format_hosts_answer(list(history.closed_without))}: removes the run's files there"
         steps.append(NextStep(f"runbook finish {run_id}", note))
@@ -229,15 +231,29 @@ def _stuck_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     return (retry_step,)
 
 
-def new_run_advice(history: RunHistory) -> tuple[NextStep, ...]:
-    """Return the dry run and the run that start this one anew, with the options that its journal has."""
-    options = {"--without": list(history.absent), "--ignore-check": list(history.ignored_checks)}
-    arguments = format_command(t"{plan_arguments(history):shell} {options}")
-    step_options = own_steps.step_options_of(history)
-    run = NextStep(format_command(t"runbook run {arguments:shell} {step_options}"))
-    if step_options:  # `preview` lacks these options, so its advice would lose them
-        return run.replacing({"--dry-run": True}), run
-    return NextStep(f"runbook preview --check {arguments}"), run
+def new_run_command(history: RunHistory) -> NextStep:
+    """Return the command that starts this run anew.
+
+    What the run does comes from its journal, because `status` and `rollback` advise it too, when the typed words of
+    `run` are gone. After `run` itself, the other typed options stay.
+    """
+    header = history.header
+    own = history.own_steps.values()
+    choices: Changes = {
+        "PLAN": str(header.get("plan_file") or "PLAN"),
+        "--snapshot": str(header.get(SNAPSHOT_OPTION) or header.get("snapshot")) if header.get(SNAPSHOT_GIVEN) else "",
+        "--without": list(history.absent),
+        "--ignore-check": list(history.ignored_checks),
+        "--pause-at": [record.step.at for record in own if not record.step.is_in_plan],
+        "--skip-step": [record.step.name for record in own if record.is_to_skip],
+    }
+    is_typed = typed_command.current().verb == "run"
+    return (RepeatCommand.unchanged() if is_typed else NextStep("runbook run")).replacing(choices)
+
+
+def _new_run_advice(history: RunHistory) -> tuple[NextStep, ...]:
+    run = new_run_command(history)
+    return preview_of(run), run
 
 
 def _unfinished_rollback_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
@@ -263,8 +279,7 @@ def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, 
             "if the cluster is down after the rollback: starts a new restore, which includes the newer writes"
         )
         rollback_step = NextStep(rollback_command(history, run_id), "keeps the old data, which has the newer writes")
-        _, new_run_step = new_run_advice(history)
-        return rollback_step, NextStep(new_run_step, new_run_note)
+        return rollback_step, NextStep(new_run_command(history), new_run_note)
     silent_hosts = awaited_hosts(history)
     resume_note = "continues the run"
     alternatives: tuple[NextStep, ...] = ()
@@ -356,8 +371,7 @@ def advice_without_hosts(
     max_missing = other_member_count if history.repairs else other_member_count // 2
     if needs_silent_api_host or len(missing_members) > max_missing:
         return []
-    options = " ".join(f"--without {name}" for name in silent_hosts)
-    return [NextStep(f"{command} {options}", note)]
+    return [NextStep(command).extending({"--without": silent_hosts}, note)]
 
 
 def _resume_with_plan_command(history: RunHistory, run_id: str, note: str) -> NextStep:

@@ -115,7 +115,12 @@ def run_command(plan: Plan) -> NextStep:
 
 def preview_command(plan: Plan, note: str = "", *, check: bool = True) -> NextStep:
     """Return the command that previews what :func:`run_command` would do. With ``check``, that is the dry run."""
-    run = typed_command.parse(run_command(plan))
+    return preview_of(run_command(plan), note, check=check)
+
+
+def preview_of(run_step: NextStep, note: str = "", *, check: bool = True) -> NextStep:
+    """Return the command that previews this `run` command."""
+    run = typed_command.parse(run_step.command)
     if run.has("--pause-at") or run.has("--skip-step"):  # `preview` lacks these options, so its advice would lose them
         return NextStep(str(run.changing({"--dry-run": True})), note)
     return NextStep(str(run.with_verb("preview --check" if check else "preview", {})), note)
@@ -124,13 +129,3 @@ def preview_command(plan: Plan, note: str = "", *, check: bool = True) -> NextSt
 def accept_arguments(hosts: Iterable[str]) -> list[str]:
     """Return the options that accept the changed manifests of these hosts."""
     return [word for host in hosts for word in ("--accept-manifest", host)]
-
-
-def step_arguments(pause_at: Sequence[str], skip: Sequence[str]) -> list[str]:
-    """Return the options that pause a run at these points, and skip the steps with these names."""
-    arguments = []
-    for point in pause_at:
-        arguments += ["--pause-at", point]
-    for name in skip:
-        arguments += ["--skip-step", name]
-    return arguments

@@ -22,7 +22,6 @@ from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.run_status import ROLLBACK_STATUSES, UNFINISHED_ROLLBACK, RunStatus
 from runbook.runs import migrations, program_source
 from runbook.runs.entries import EngineStart
-from runbook.runs.lost_plan import plan_arguments
 from runbook.runs.run_history import RunHistory
 
 OLDEST_RESUMABLE_RELEASE = (0, 2, 0)
@@ -196,7 +195,7 @@ def _require_return_allowed(history: RunHistory, run_id: str, *, discard: bool) 
         if history.is_on_fresh_hosts:
             why = "on new machines, a rollback brings no old data back, and cannot be undone"
         elif history.status == RunStatus.ROLLED_BACK:
-            sentences["next"] = (NextStep(f"runbook run {plan_arguments(history)}", "restores the snapshot"),)
+            sentences["next"] = (NextStep(run_commands.new_run_command(history), "restores the snapshot"),)
             why = "clients never used the restored data, so there is nothing to return to"
         else:
             why = "this run had no such rollback"

@@ -12,7 +12,16 @@ from pathlib import Path
 from runbook import __version__
 from runbook.base import debug_log, full_disk, invocation
 from runbook.base.clock import RealClock
-from runbook.base.errors import Halted, Interrupted, NextStep, Refused, RepeatCommand, RunbookError, Unverified
+from runbook.base.errors import (
+    Halted,
+    Interrupted,
+    NextStep,
+    Refused,
+    RepeatCommand,
+    RunbookError,
+    Unverified,
+    with_typed_options,
+)
 from runbook.base.process import interrupt_on_signals, set_parting_line
 from runbook.base.redaction import redact
 from runbook.engine.context import RunContext
@@ -21,7 +30,7 @@ from runbook.engine.interruption import record_interruption
 from runbook.guidance import findings, next_steps
 from runbook.guidance.engine_advice import EngineAdvice
 from runbook.guidance.past_checks import add_ways_past_checks
-from runbook.guidance.run_commands import new_run_advice
+from runbook.guidance.run_commands import new_run_command
 from runbook.hosts import traffic
 from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.hosts.parallel import SshHosts
@@ -150,8 +159,8 @@ def _report_session(session: Session, procedure: Procedure, progress: ProgressVi
         point_in_time_copy.release_if_unneeded(history)
         regrow_plan.write_rejoin_plan(run, history, plan)
         write_updated_copies(history, plan)
-        if failure and session.command == "rollback":  # the journal has its options only once it has chosen the data
-            failure.next = tuple(step.with_typed_options() for step in failure.next)
+        if failure and session.command in ("rollback", "finish"):  # the journal lacks their options
+            failure.next = with_typed_options(failure.next)
         if isinstance(failure, Refused | Halted):
             _advise_past_checks(failure, session, history)
         view.stop(failure, history)
@@ -166,7 +175,7 @@ def _advise_past_checks(failure: RunbookError, session: Session, history: RunHis
     """Add the commands that pass the checks which have stopped this command."""
     results = [result for result in history.entries(CheckResult) if result.epoch == session.journal.epoch]
     if history.was_refused:
-        command = run_command(session.plan) if session.command == "run" else new_run_advice(history)[-1]
+        command = run_command(session.plan) if session.command == "run" else new_run_command(history)
     elif session.command == "run":
         command = NextStep(f"runbook resume {session.run.id}")
     else:

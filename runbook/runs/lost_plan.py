@@ -17,7 +17,6 @@ from runbook.base.pasting import format_command, format_word
 from runbook.model.command_lines import adopt_command
 from runbook.model.run_status import RunStatus
 from runbook.planfile import load as planfile
-from runbook.runs.run_history import SNAPSHOT_GIVEN, SNAPSHOT_OPTION
 
 if TYPE_CHECKING:
     from runbook.model.plan import Node
@@ -28,14 +27,6 @@ if TYPE_CHECKING:
 def quoted_plan_path(history: RunHistory) -> str:
     """The path of the plan that the run began with, quoted for a shell."""
     return format_word(history.header.get("plan_file") or "PLAN")
-
-
-def plan_arguments(history: RunHistory) -> str:
-    """Return the quoted path of the plan, and the run's ``--snapshot`` if it had one, for starting a new run."""
-    if not history.header.get(SNAPSHOT_GIVEN):
-        return quoted_plan_path(history)
-    source = str(history.header.get(SNAPSHOT_OPTION) or history.header.get("snapshot"))
-    return format_command(t"{quoted_plan_path(history):shell} --snapshot {source}")
 
 
 def missing_plan_advice(run: Run, history: RunHistory) -> tuple[str, ...]:

@@ -99,7 +99,7 @@ def push(
             reference="snapshot-suspect",
             facts="the snapshot is stored, and ?latest ignores it",
             meaning="the cluster may have lost its data",
-            next=(location.command_line("list"),),
+            next=(location.list_command(),),
         )
     # A file that is pushed late looks like frozen data. A job that names the member pushes what it has just saved.
     if pushed.is_stale and fail_if_suspect and member:
@@ -108,7 +108,7 @@ def push(
             reference="snapshot-stale",
             facts="the snapshot is stored under that date, so ?latest still prefers any newer snapshot",
             meaning="the cluster's later writes may not be in any backup",
-            next=(location.command_line("list"),),
+            next=(location.list_command(),),
         )
     text = (
         f"{location.store.url}/{sidecar.name}\nrevision {sidecar.revision}, {size(sidecar.size)}, "

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import click
 
-from runbook.backup.arguments import load_plan_argument, snapshot_command, translate_errors
+from runbook.backup.arguments import advise_listing, load_plan_argument, translate_errors
 from runbook.backup.save import save as save_snapshot
 from runbook.base.errors import RepeatCommand
 from runbook.base.text import size
@@ -38,7 +38,7 @@ def save(plan: str, new_cluster: bool, allow_unencrypted: bool, output: str) -> 
         backup = replace(backup, allow_unencrypted=True)
     with (
         translate_errors(
-            [snapshot_command("list", plan), RepeatCommand.unchanged()],
+            [advise_listing(plan), RepeatCommand.unchanged()],
             "the previous snapshot is still the newest",
         ),
         waiting.printing_notices(sys.stderr),

@@ -60,7 +60,7 @@ def remove_run_files(active_run: RunHandle, *, accept: bool = False, discard_kep
     }
     silent = [host for host, result in (claim_results | results).items() if result.unknown]
     if failures and not (accept and len(silent) == len(failures)):
-        raise _incomplete_removal_error(active_run, failures, silent, discard_kept=discard_kept)
+        raise _incomplete_removal_error(active_run, failures, silent)
 
     absent_with_files = [] if history.closed else [name for name in history.absent if history.was_lock_begun_on(name)]
     skipped_hosts = dict.fromkeys(absent_with_files, "absent")
@@ -118,12 +118,10 @@ def _list_kept_paths(history: RunHistory, verdicts: Sequence[Verdict], results: 
     return kept_paths
 
 
-def _incomplete_removal_error(
-    active_run: RunHandle, failures: Mapping[str, str], silent: Sequence[str], *, discard_kept: bool
-) -> Halted:
+def _incomplete_removal_error(active_run: RunHandle, failures: Mapping[str, str], silent: Sequence[str]) -> Halted:
     error_fields = active_run.describe_situation()
     if len(silent) == len(failures):
-        close_anyway = next_steps.finish_without_command(active_run.inputs.run, silent, discard_kept=discard_kept)
+        close_anyway = next_steps.finish_without_command(active_run.inputs.run, silent)
         error_fields["next"] = (*error_fields["next"], close_anyway)
     return Halted(
         f"some files of the run could not be removed: {'; '.join(group_hosts_by_message(failures.items()))}",
