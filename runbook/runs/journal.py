@@ -337,7 +337,7 @@ class _FileEnd(NamedTuple):
 class Journal:
     """One run's journal, open for appending by one process; ``runbook.runs.directory`` holds the lock.
 
-    The signing key is in the same directory. A new journal gets a new key.
+    The signing key is in the same directory. A new or unsigned journal gets a new key.
     """
 
     def __init__(self, path: Path) -> None:
@@ -351,7 +351,6 @@ class Journal:
         public_key = ""
         if path.exists():
             self.lines, size = read(path, signatures=True)
-        self._unsigned = bool(self.lines) and migrations.is_of_first_release(self.lines[0])
         self._fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         os.ftruncate(self._fd, size)
         if self.lines:
@@ -363,7 +362,7 @@ class Journal:
         self._value_count = _estimate_value_count(os.pread(self._fd, size, 0))
         self._clock = _clock_after(self.lines)
         self._key = signing.SigningKey.load(path.parent)
-        if self._key is None and not self.lines:
+        if self._key is None and not public_key:
             self.create_key()
         self.epoch = max((int(line["epoch"]) for line in self.lines), default=0)
         sync(path.parent)
@@ -415,13 +414,10 @@ class Journal:
             if host:
                 line["host"] = host
             line |= without_secrets(fields or {})
-            if self._unsigned:  # it stays what it is, so 0.1.0 can still read it
-                raw = signing.as_text({**line, "prev": end.prev}).encode()
-            else:
-                key = self._signing_key(end, event)
-                if event == NEW_KEY_EVENT or not end.line_count:
-                    line[signing.PUBLIC_KEY_FIELD] = key.public_key
-                raw = key.sign_line({**line, "prev": end.prev})
+            key = self._signing_key(end, event)
+            if event == NEW_KEY_EVENT or not end.line_count:
+                line[signing.PUBLIC_KEY_FIELD] = key.public_key
+            raw = key.sign_line({**line, "prev": end.prev})
             line = dict(json.loads(raw))
             new_end = _FileEnd(end.line_count + 1, end.size + len(raw) + 1, line_sha256(raw), self.public_key)
             value_count = self._value_count + _estimate_value_count(raw) + 1

@@ -1,7 +1,7 @@
 """What differs in the journals of earlier releases. Each is read as today's, and the file is never rewritten.
 
 A journal of 0.1.0 is chained like today's, but has no checksums and no signatures. So it is read only from this
-machine, never from a host. Its steps differ too much to continue it; `finish` closes it, with further unsigned lines.
+machine, never from a host. Its steps differ too much to continue it; `finish` closes it, with lines in today's form.
 """
 
 from __future__ import annotations

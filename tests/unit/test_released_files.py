@@ -415,12 +415,14 @@ def test_a_closed_run_of_the_first_release_is_not_open_again(laptop):
     assert shown["others"] == []
 
 
-def test_a_journal_of_the_first_release_grows_unsigned_and_its_chain_is_still_checked(laptop):
+def test_a_journal_of_the_first_release_grows_and_its_chain_is_still_checked(laptop):
     """Each line contains the hash of the line before it, so an edit is noticed even without signatures."""
     run = laptop.run(FIRST, "killed")
-    with run.locked() as opened:
-        assert "sig" not in opened.append("closed")
+    for event in ("accepted", "closed"):
+        with run.locked() as opened:
+            assert "sig" in opened.append(event, {"text": "finish"})
     assert replay_run(run).closed
+    assert replay_run(run).is_unsigned, "new signatures prove nothing about the earlier lines"
     run.journal_path.write_bytes(run.journal_path.read_bytes().replace(b'"to":"preparing"', b'"to":"outage"'))
     refusal = laptop.document("status", code=4)
     assert refusal["reference"] == "journal-damaged"

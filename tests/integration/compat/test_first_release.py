@@ -39,7 +39,6 @@ def test_a_killed_run_is_continued_by_the_printed_commands_and_finished_today(re
     assert responder.tree() != before, "0.1.0 has not compared the old data, so it is kept"
     responder.runbook("finish", responder.lines()[0]["run"], "--discard-kept", "--yes")
     assert responder.tree() == before
-    assert "closed" in responder.released(FIRST, "runs").stdout, "0.1.0 still reads the journal"
 
 
 def test_a_rolled_back_run_is_finished(responder):
