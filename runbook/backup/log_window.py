@@ -26,8 +26,8 @@ class LogWindow:
 def decide(backup: Backup, contents: Catalogue, now: datetime, *, is_clock_confirmed: bool) -> LogWindow:
     """Decide for how long the shipped logs are kept.
 
-    A plan without ``spec.follow`` may be a partial copy, as in a CronJob that runbook 0.5.0 has rendered. Then the
-    period that the store has recorded applies. If it has recorded none, the logs are kept for ever.
+    A plan without ``spec.follow`` may be a partial copy, as in an outdated CronJob. Then the period
+    that the store has recorded applies. If it has recorded none, the logs are kept for ever.
     """
     seconds = backup.follow.keep if backup.follow.wanted else recorded_keep(contents, backup.name)
     if not seconds:

@@ -1,7 +1,7 @@
 """The versions of the formats that runbook stores, and how to recognise what a later release has written.
 
 A format gets the next number only if this program would misread it. A new key needs none, because readers keep the keys
-that they do not know. A file that names no format is from 0.1.0 or 0.2.0.
+that they do not know. A file that names no format has the first one.
 """
 
 from __future__ import annotations

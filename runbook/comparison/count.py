@@ -76,7 +76,7 @@ class LossCount:
     namespaces: Mapping[str, Loss] | None = None
     """The counts of each namespace, the largest first; None if they are unknown."""
     is_compared_with_served: bool = False
-    """For a rollback. Releases up to 0.9.0 compared the discarded data with its own snapshot instead."""
+    """For a rollback. If False, the discarded data was compared with its own snapshot instead."""
     details: tuple[str, ...] = ()
     listing_path: str = ""
     """The file on the responder's machine that names every object."""

@@ -54,7 +54,7 @@ class Generation:
     requested_source: str = ""
     """The node that the responder named with ``--from``, so that a resumed rollback takes it too."""
     protects: bool = True
-    """False for a late rollback that 0.10.0 or an earlier release has begun, without the steps that edit objects."""
+    """False for a late rollback that was begun without the steps that edit objects."""
 
     @property
     def is_rollback(self) -> bool:

@@ -425,7 +425,7 @@ class FreshHosts:
     new_manifests: tuple[str, ...] = ()
     """The pods whose manifests the backup lacks, so that kubeadm writes them."""
     from_mirror_pods: tuple[MirroredPod, ...] | None = None
-    """What the new machines get from the snapshot's mirror pods. None in a plan of 0.8.0 or earlier."""
+    """What the new machines get from the snapshot's mirror pods. None if the plan does not say."""
     quota_backend_bytes: int = 0
     """The quota of etcd on the new machines; 0 leaves it as the manifest has it."""
 

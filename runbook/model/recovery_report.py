@@ -24,7 +24,7 @@ class RecoveryReport:
     created, changed and deleted after ``revision``. ``last_index`` is the last entry of the log that was used.
     ``base`` is the name of the snapshot that the log continues.
     ``objects_sha256`` covers the objects at ``revision``, but not their history, which a compaction shortens. It is ""
-    for a salvage, and in the reports of 0.6.0 and older.
+    for a salvage, and if a stored report lacks it.
     ``listing`` is a salvage's whole text, which may be too long for the journal, and is left out there.
     """
 

@@ -336,9 +336,9 @@ class RunInputs:
     snapshot_keeper: str = ""
     """The node on which a rollback leaves the staged snapshot."""
     gathers_tools: bool = False
-    """The run has etcdctl and etcdutl in its own directory. Runs of 0.2.0 have only uploaded tools there."""
+    """The run has etcdctl and etcdutl in its own directory. If False, only uploaded tools are there."""
     records_nodes: bool = True
-    """Locking records each node's name on its host. A run of 0.5.0 or earlier cannot begin with that when it locks
+    """Locking records each node's name on its host. A run that has begun without that cannot do it when it locks
     again, because an address may have moved by then."""
     was_revived: bool = False
     """Somebody else has started services during this generation's outage, so the steps may find them running."""
@@ -349,7 +349,7 @@ class RunInputs:
     workers: WorkersBefore = field(default_factory=WorkersBefore)
     """Filled in only for the checks."""
     alarms: frozenset[str] | None = None
-    """Likewise: etcd's alarms before a repair. None in a run of 0.4.0 or earlier, which has not noted them."""
+    """Likewise: etcd's alarms before a repair. None if the run has not noted them."""
     skipped_steps: tuple[str, ...] = ()
     """Likewise: the names of the plan's steps that ``--skip-step`` leaves out."""
     earlier_look: EarlierLook | None = None

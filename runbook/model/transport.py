@@ -19,7 +19,7 @@ CLAIM_NOT_RECORDED = 92
 HOST_LOCK_PATH = "/var/lib/etcd-runbook.lock"
 """The only lock on a host: one line of JSON with the run, its holder, the start time, and the format."""
 NODE_FILE = "node"
-"""The file in a run's directory that names the node as which the host was locked. Runs up to 0.5.0 have none."""
+"""The file in a run's directory that names the node as which the host was locked. See ``records_nodes``."""
 
 
 @dataclass(frozen=True)

@@ -24,9 +24,6 @@ from runbook.runs import migrations, program_source
 from runbook.runs.entries import EngineStart
 from runbook.runs.run_history import RunHistory
 
-OLDEST_RESUMABLE_RELEASE = (0, 2, 0)
-"""The oldest release whose runs this program continues."""
-
 _STATUS_WORDING = {
     RunStatus.OUTAGE: "in the outage",
     RunStatus.ROLLING_BACK: "rolling back",
@@ -284,7 +281,7 @@ def _removal_begun_error(history: RunHistory, run_id: str, refused_action: str) 
 
 
 def require_known_version(history: RunHistory, run_id: str, verb: str) -> None:
-    """Raise UsageError unless only releases from 0.2.0 up to this one have worked on the run."""
+    """Raise UsageError if a later release has worked on the run, or one that is too old has begun it."""
     if not history.header:
         raise UsageError(
             f"the journal of {run_id} does not record a start, so the run never started",
@@ -297,7 +294,7 @@ def require_known_version(history: RunHistory, run_id: str, verb: str) -> None:
     later_build = next(
         (line for line in (history.build, *engines) if formats.describe_later_writer(line.get("version"))), None
     )
-    if not later_build and formats.parse_release(history.build["version"]) >= OLDEST_RESUMABLE_RELEASE:
+    if not later_build and migrations.can_be_continued(history.build):
         return
     build = later_build or history.build
     holder = (later_build or {}).get("holder") or history.header.get("holder")

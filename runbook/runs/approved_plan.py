@@ -20,7 +20,7 @@ from runbook.planfile import load as planfile
 from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.sources import route_node_file_through_store
 from runbook.runs import directory as runs
-from runbook.runs import local_checks, lost_plan
+from runbook.runs import local_checks, lost_plan, migrations
 from runbook.runs.grown_bump import with_grown_bump
 from runbook.runs.journal import damage_error
 from runbook.runs.run_history import EXCLUDED_NODES_FIELD, STORE_SNAPSHOT_URL_FIELD, RunHistory
@@ -106,7 +106,7 @@ def _require_settings_unchanged(run: runs.Run, history: RunHistory) -> None:
         actual_sha256 = hashlib.sha256(read_regular_file(run.settings_path)).hexdigest()
     except OSError as error:
         actual_sha256 = error.strerror or str(error)
-    if actual_sha256 == history.settings_sha256 or history.is_unsigned:  # 0.1.0 recorded none
+    if actual_sha256 == history.settings_sha256 or not migrations.has_settings_checksums(history.header):
         return
     raise UsageError(
         f"{run.settings_path} was changed after the run saved it: its SHA-256 was {history.settings_sha256}, now: "

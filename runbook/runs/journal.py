@@ -3,9 +3,8 @@
 Every line has ``seq`` (from 1), ``at`` (RFC 3339, UTC), ``epoch``, ``event``, ``prev`` (SHA-256 of the previous line in
 hex; zeros for the first), ``sum`` and ``sig`` (``runbook.runs.signing``), and, if they apply, ``step`` and ``host``.
 The first line contains the public key for its own signature and those of the following lines; an ``adopted`` line
-contains a new key. The first line also names the journal's ``format``. A journal of 0.1.0 has no keys, ``sum`` or
-``sig`` (``runbook.runs.migrations``). A crash may leave a torn last line, which is dropped. Any other damage is
-reported as an error.
+contains a new key. The first line also names the journal's ``format``. ``runbook.runs.migrations`` describes the
+unsigned journals. A crash may leave a torn last line, which is dropped. Any other damage is reported as an error.
 """
 
 from __future__ import annotations
@@ -215,7 +214,7 @@ def scan(raw: bytes, *, signatures: bool = False, unsigned: bool = False) -> Sca
     """Read a journal up to its first fault.
 
     A torn last line is not a fault: its action never started. ``signatures``: also check that each line is signed with
-    the key that the journal names for it. ``unsigned``: the journal is of 0.1.0; never for a copy from a host.
+    the key that the journal names for it. ``unsigned``: it need have no signatures; never for a copy from a host.
     """
     if later_format := formats.JOURNAL.describe_if_later(first_line(raw).get(formats.KEY)):
         return ScanResult([], 0, f"the journal is {later_format}")
@@ -311,7 +310,7 @@ def _find_line_fault(line: Line, prev: str, number: int, epoch: int, *, unsigned
 
 
 def damage_error(path: Path, number: int, fault: str, *, unsigned: bool = False) -> JournalDamaged:
-    """Return the error for a journal with damage in line ``number``. Only 0.1.0 can adopt its ``unsigned`` ones."""
+    """Return the error for a journal with damage in line ``number``. This program adopts no ``unsigned`` one."""
     adopt = NextStep(
         f"runbook adopt --host HOST --run {path.parent.name}",
         "HOST: any host of the run; rebuilds the journal from the hosts' copies",

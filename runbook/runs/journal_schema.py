@@ -121,7 +121,7 @@ REQUIRED_FIELDS: Mapping[str, Mapping[str, TypeCheck]] = frozendict(
 )
 """Fields that each event must have, because the replay reads them without a check."""
 UNSIGNED_REQUIRED_FIELDS = {**REQUIRED_FIELDS, Event.SETTINGS: {"base": _is_text}}
-"""The same for a journal of 0.1.0."""
+"""The same for an unsigned journal."""
 OPTIONAL_FIELDS: Mapping[str, TypeCheck] = frozendict(
     {
         "elsewhere": _is_text_list,

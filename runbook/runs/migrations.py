@@ -2,6 +2,19 @@
 
 A journal of 0.1.0 is chained like today's, but has no checksums and no signatures. So it is read only from this
 machine, never from a host. Its steps differ too much to continue it; `finish` closes it, with lines in today's form.
+
+Other journals lack what later releases record. Their readers take it as unknown, or as it is given here:
+
+- 0.2.0 names no format, like its directories on the hosts. Only uploaded tools are in those (``gathers_tools``).
+- 0.3.0 does not mark a worker without a login as unfit, and a repair leaves no note of its cluster. Its hosts have
+  ``adapted`` on new machines, and ``etcd-unseen`` or a time in ``kubelet-refuses`` instead of ``NAME.stopping.BOOT``.
+- Up to 0.4.0, a repair does not note etcd's alarms. An undelete of 0.4.0 names no kept copy.
+- Up to 0.5.0, locking does not record a node's name on its host (``records_nodes``).
+- Up to 0.6.0, there is no ``Snapshot.stamp``, and no finding has the snapshot's revision, its cluster's UID, or the
+  cluster's highest revision.
+- Up to 0.9.0, no finding says whether the snapshot is of the plan's members. A rollback's count compares the
+  discarded data with its own snapshot (``is_compared_with_served``).
+- Up to 0.10.0, a late rollback has no steps that edit objects (``protects``).
 """
 
 from __future__ import annotations
@@ -22,6 +35,7 @@ from runbook.runs import program_source, signing
 
 FIRST_RELEASE = "0.1.0"
 _FIRST_BUILD = {"commit": "465b10bfe23566ecef45bf18696d26b4e07de2fc"}
+_OLDEST_RESUMABLE_RELEASE = (0, 2, 0)
 STOP_CONTROLLERS = "StopControllers"
 """The step that began the outage in 0.1.0. Today it is a part of stopping the API servers."""
 UNSIGNED_NOTICE = f"runbook {FIRST_RELEASE} did not sign its journals, so nothing proves that this one is unchanged"
@@ -32,6 +46,16 @@ def is_of_first_release(header: Mapping[str, Any]) -> bool:
     later_keys = {formats.KEY, signing.PUBLIC_KEY_FIELD, "sum", "sig"}
     is_its_header = header.get("event") == Event.RUN and header.get("version") == FIRST_RELEASE
     return is_its_header and not later_keys & header.keys()
+
+
+def can_be_continued(build: Mapping[str, Any]) -> bool:
+    """Return True unless the program that began a run is so old that today's steps cannot continue its work."""
+    return formats.parse_release(build["version"]) >= _OLDEST_RESUMABLE_RELEASE
+
+
+def has_settings_checksums(header: Mapping[str, Any]) -> bool:
+    """Return True if the journal has the SHA-256 of the settings that its run saves. 0.1.0 recorded none."""
+    return not is_of_first_release(header)
 
 
 def with_first_release(steps: Iterable[NextStep]) -> tuple[NextStep, ...]:

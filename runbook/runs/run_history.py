@@ -41,7 +41,7 @@ OWN_STORE = "plan_store"
 STORE_SNAPSHOT_URL_FIELD = "snapshot_found"
 """Field of the first line: the URL of the snapshot found in a store. Later engines use the same snapshot."""
 SNAPSHOT_STAMP = "snapshot_stamp"
-"""Field of the first line: ``Snapshot.stamp``, if there is one. Runs up to 0.6.0 lack it."""
+"""Field of the first line: ``Snapshot.stamp``, if there is one."""
 
 
 class Outage(NamedTuple):
@@ -281,7 +281,7 @@ class RunHistory:
 
     @property
     def is_unsigned(self) -> bool:
-        """True for a run of 0.1.0."""
+        """True if the run was begun without signatures; see :mod:`runbook.runs.migrations`."""
         return migrations.is_of_first_release(self.header)
 
     @property

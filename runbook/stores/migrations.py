@@ -1,4 +1,7 @@
-"""What differs in the sidecars and bundles of earlier releases. Reading never rewrites them."""
+"""What differs in the sidecars and bundles of earlier releases. Reading never rewrites them.
+
+A sidecar of 0.3.0 does not say whether its bundle is complete. Up to 0.5.0, none records ``--new-cluster``.
+"""
 
 from __future__ import annotations
 

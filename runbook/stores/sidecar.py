@@ -101,7 +101,7 @@ class StoredBundle:
     size: int
     sha256: str
     complete: bool | None = None
-    """Whether it has all that the control plane needs. None for one of 0.3.0, until `snapshot verify` has read it."""
+    """Whether it has all that the control plane needs. None if that is unknown until `snapshot verify` reads it."""
     external_ca: bool = False
     """Whether it lacks the key of a CA on purpose. It counts as complete, but cannot build new machines."""
 

@@ -58,8 +58,8 @@ def one_per_life(candidates: Iterable[DeletionCandidate]) -> list[DeletionCandid
 def _distance(candidate: DeletionCandidate) -> tuple[bool, bool]:
     """Return a sort key that is lowest for the candidate that best shows the state just before the deletion.
 
-    A backup is older than the deletion itself, and a copy from runbook 0.4.0 has only a part of the deletion. The copy
-    of a namespace's recent deletions lacks what was written while a deletion was under way.
+    A backup is older than the deletion itself, and a copy that is a bare parcel has only a part of the deletion. The
+    copy of a namespace's recent deletions lacks what was written while a deletion was under way.
     """
     about = candidate.deletion.metadata
     return bool(about.source or candidate.deletion.parcel), about.is_recent

@@ -73,7 +73,7 @@ class DeletionMetadata:
 
 @dataclass(eq=False)
 class Deletion:
-    """``parcel`` is set if it was read from a copy of 0.4.0, which had only that."""
+    """``parcel`` is set if it was read from a copy that is a bare parcel; see ``migrations``."""
 
     metadata: DeletionMetadata
     objects: dict[bytes, SavedObject] = field(default_factory=dict, repr=False)

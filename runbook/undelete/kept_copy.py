@@ -94,7 +94,7 @@ class KeptCopy:
 
     @classmethod
     def for_plan(cls, plan: Plan) -> KeptCopy:
-        """Return where 0.4.0 has kept the objects of this plan."""
+        """Return the copy that is named after this plan, as a bare parcel is; see ``migrations``."""
         return cls.with_name(migrations.name_copy(plan))
 
     @property

@@ -1,7 +1,10 @@
 """What differs in the kept copies of earlier releases.
 
-A deletion's copy of 0.4.0 is a parcel, is named after its plan, and has no record. A revert's copy of 0.10.0 is a
-parcel too, and is named after its exact selection.
+A deletion's copy of 0.4.0 is a parcel, is named after its plan, and has no record. It lacks some links between its
+objects, field managers and earlier pod templates. Its run's journal does not name it.
+
+A revert's copy of 0.10.0 is a parcel too, and is named after its exact selection. The lines of its versions have no
+``path``.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ class UpdateState(Enum):
 
 
 class _Line(NamedTuple):
-    """The last columns of a version's line in the parcel. A parcel of 0.10.0 has no ``path``."""
+    """The last columns of a version's line in the parcel. A stored parcel may lack ``path``."""
 
     applied: str = ""
     path: str = ""

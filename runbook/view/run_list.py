@@ -10,6 +10,7 @@ from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, format_timestamp, printable
 from runbook.guidance.explanation import describe_unreadable
 from runbook.procedures.registry import procedure_of_run
+from runbook.runs import migrations
 from runbook.runs.run_history import RunHistory
 from runbook.view.status import needs_a_process
 
@@ -42,7 +43,7 @@ def build_row(history: RunHistory, *, is_running: bool) -> RunRow:
     """Return the row of a run. ``is_running``: a process on this machine works on it."""
     state = history.display_status
     if history.is_unsigned:
-        state += ", unsigned (0.1.0)"
+        state += f", unsigned ({migrations.FIRST_RELEASE})"
     if keeping_hosts := dict.fromkeys(kept.host for kept in history.kept):
         state += f", keeps data on {', '.join(keeping_hosts)}"
     if is_running:

@@ -80,8 +80,8 @@ def find_newest(backup: Backup, store: Store, key: Key | None, contents: catalog
 def _supersedes(snapshot: Sidecar, chain: Chain) -> bool:
     """True if the snapshot was saved after the end of the chain, and is of a new cluster under the same name.
 
-    Only ``--new-cluster`` makes another cluster's snapshot a good one, and runbook 0.5.0 left no other sign that the
-    option was used.
+    Only ``--new-cluster`` makes another cluster's snapshot a good one. So such a snapshot shows that the option was
+    used, even if its sidecar does not say so.
     """
     if snapshot.cluster != chain.base.cluster or snapshot.base or snapshot.taken_at.timestamp() < chain.head.at:
         return False

@@ -18,11 +18,11 @@ from runbook.runs.grown_bump import GROWN, journalled_numbers
 from runbook.runs.replay import replay_with_effects
 
 SNAPSHOT_REVISION = "snapshot_revision"
-"""In a finding's data: the last revision of the snapshot. Runs up to 0.6.0 lack it."""
+"""In a finding's data: the last revision of the snapshot."""
 CLUSTER_UID = "cluster_uid"
-"""In a finding's data: the UID of kube-system in the snapshot, or "". Runs up to 0.6.0 lack it."""
+"""In a finding's data: the UID of kube-system in the snapshot, or ""."""
 SEEN_REVISION = "seen_revision"
-"""In a finding's data: the highest revision of the cluster before the restore. Runs up to 0.6.0 lack it."""
+"""In a finding's data: the highest revision of the cluster before the restore."""
 
 
 @dataclass(frozen=True)

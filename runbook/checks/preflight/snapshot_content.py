@@ -48,7 +48,7 @@ SNAPSHOT_END = "snapshot_end"
 SNAPSHOT_WRITTEN = "snapshot_written"
 """In a finding's data: the snapshot's last write according to its Leases, in seconds since 1970; 0 if unknown."""
 IN_PLACE = "in_place"
-"""In a finding's data: whether the snapshot was taken from the plan's members. Runs up to 0.9.0 lack all three."""
+"""In a finding's data: whether the snapshot was taken from the plan's members."""
 
 
 class Obstacle(Enum):

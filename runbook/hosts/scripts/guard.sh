@@ -27,7 +27,7 @@ enter() {
   [ -d commands ] || mkdir commands 2>/dev/null || [ -d commands ] ||
     refuse 1 "cannot write to $dir on this host; nothing was started"
 }
-# A directory that names no format is from 0.1.0 or 0.2.0, or new. Those have the layout of the first format.
+# A directory that names no format is new, or has the layout of the first format.
 same_format() {
   named=
   [ ! -f format ] || IFS= read -r named <format

@@ -1,4 +1,7 @@
-"""What differs in the recovery reports of earlier releases. Journals and kept copies store these reports."""
+"""What differs in the recovery reports of earlier releases. Journals and kept copies store these reports.
+
+Up to 0.6.0, a report has no ``objects_sha256``.
+"""
 
 from __future__ import annotations
 

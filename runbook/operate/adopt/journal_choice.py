@@ -145,7 +145,7 @@ def choose_journal(copies: Mapping[str, HostCopy | str], run_id: str) -> Journal
 
 
 def _require_known_release(host_copies: Mapping[str, HostCopy], run_id: str) -> None:
-    """Raise UsageError for a run of 0.1.0 or of a later release. One host cannot outvote the others' copies."""
+    """Raise UsageError for an unsigned run or a later release's. One host cannot outvote the others' copies."""
     headers = {name: first_line(copy.files.get(JOURNAL_FILE, b"")) for name, copy in host_copies.items()}
     newer_release_hosts = [name for name, copy in host_copies.items() if copy.newer_format_note]
     unsigned_hosts = [name for name in host_copies if migrations.is_of_first_release(headers[name])]

@@ -19,7 +19,7 @@ from runbook.runs.run_history import RunHistory
 def list_forks_of_run(plan: Plan, history: RunHistory) -> list[Fork]:
     """Return a fork for each set of data that the run has put in place, and that clients may have used.
 
-    The journals of 0.6.0 and older lack the revision of a plain snapshot, and then show no fork.
+    A journal that lacks the revision of its snapshot shows no fork.
     """
     if not isinstance(plan, RestorePlan):
         return []

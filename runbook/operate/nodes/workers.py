@@ -43,7 +43,7 @@ def workers_before_outage(history: RunHistory) -> WorkersBefore:
         elif isinstance(entry, CheckResult):
             current = generations[-1]
             data = entry.data
-            # Journals of 0.3.0 do not mark a worker without a login.
+            # A worker without a login is unfit, even if its finding lacks the mark.
             is_unreachable = entry.check == Reachable.id() and entry.host in planned_workers
             if is_unreachable or UNFIT.items() <= data.items():
                 generations[-1] = replace(current, unfit=(*current.unfit, entry.host))

@@ -92,7 +92,7 @@ def record_restored_objects(plan: Plan, inputs: RunInputs, history: RunHistory, 
                 restored.add(str(volume))
             else:
                 missing.add(str(volume))
-        if not copies_by_entry(findings):  # a copy of 0.4.0 has no more than its run
+        if not copies_by_entry(findings):  # a bare parcel has no more than its run
             with KeptCopy.for_plan(plan).recording() as record:
                 record.owed = []
         _update_owed_objects(copies, restored, missing)
@@ -176,7 +176,7 @@ def _remove_unneeded_copies(copies: Collection[KeptCopy], findings: Sequence[Fin
 def _copies_of_run(plan: Plan, findings: Sequence[Finding]) -> set[KeptCopy]:
     """Return the run's kept copies that still exist.
 
-    A journal of release 0.4.0 names no copy, so the copy is then found from the plan.
+    If the journal names no copy, the copy is found from the plan.
     """
     return {copy for copy in copies_by_entry(findings).values() or [KeptCopy.for_plan(plan)] if copy.path.exists()}
 

@@ -67,7 +67,7 @@ def capture_deleted_objects(
                     sources = DeletionSources(plan, keys, stack, stream, ObjectReader(ask, target))
                     reader = RevertReader(sources, secret, save_copies=save_copies)
                     return replace(plan, deleted_objects=reader.build_parcel(approved_copies))
-            is_legacy_run = approved_copies == {}  # the journal of 0.4.0 names no copy; a new run passes None
+            is_legacy_run = approved_copies == {}  # its journal names no copy; a new run passes None
             if is_legacy_run and (legacy_deletion := KeptCopy.for_plan(plan).open_deletion(secret)):
                 return replace(plan, deleted_objects=legacy_deletion.parcel)
             with shared_copy.keeping_briefly(plan), contextlib.ExitStack() as stack:

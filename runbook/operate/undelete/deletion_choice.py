@@ -81,7 +81,7 @@ class DeletionChooser:
         if from_saved_copies := [decision for decision in choices if decision.is_only_in_saved_copy]:
             notes.append(_saved_copies_note(from_saved_copies))
         first_deletion = choices[0].selected.deletion
-        # A copy of 0.4.0 lacks some links between its objects, so its own command takes all of them.
+        # A bare parcel lacks some links between its objects, so its own command takes all of them.
         if first_deletion.parcel and all(decision.selected.copy == self._legacy_copy for decision in choices):
             return parcel.with_notes(
                 first_deletion.parcel, (note for note in notes if vars(note) not in first_deletion.metadata.notes)

@@ -80,7 +80,7 @@ def _judge_restore(history: RunHistory, host: str) -> Iterator[tuple[str, Eviden
         if not (generation and generation.may_have_served):
             yield HiddenDirectory.DISCARDED.name_for(tag), Evidence.NEVER_SERVED
         elif history.status in ROLLBACK_STATUSES and not history.generation.is_rollback:
-            # On new machines, and in 0.1.0, data is swapped back although clients have used it.
+            # On new machines, and in an unsigned run, data is swapped back although clients have used it.
             yield HiddenDirectory.DISCARDED.name_for(tag), KeepReason.UNCOMPARED
         if generation and _has_set_data_aside(generation, host, is_newest=generation is history):
             yield HiddenDirectory.OLD.name_for(tag), _judge_set_aside_data(history, generation, host)

@@ -155,7 +155,7 @@ def remove_files(target: Target) -> list[Action]:
 
 
 TRACES = ("bundle", "adapted", "issued", "in-the-way")
-"""What :func:`write_files` leaves in the run's directory. Only a run of 0.3.0 has ``adapted``."""
+"""What :func:`write_files` leaves in the run's directory. ``runs.migrations`` explains ``adapted``."""
 KUBELET_FOUND = "kubelet-found"
 """Exists there from before the kubelet's first start until it is emptied again."""
 

@@ -5,7 +5,8 @@ from typing import Any, override
 
 from runbook.model.procedure import Procedure
 from runbook.model.repair import Repair
-from runbook.procedures.etcd.repair import renewal, sequence
+from runbook.procedures.etcd.repair import sequence
+from runbook.procedures.etcd.repair.migrations import with_restarts_last
 from runbook.procedures.extension import RepairExtension
 from runbook.runs import migrations
 
@@ -19,7 +20,7 @@ class Repairs(RepairExtension):
 
     @override
     def adapt_to_run(self, procedure: Procedure, header: Mapping[str, Any]) -> Procedure:
-        return renewal.in_legacy_order(procedure) if migrations.renews_before_any_restart(header) else procedure
+        return with_restarts_last(procedure) if migrations.renews_before_any_restart(header) else procedure
 
 
 EXTENSION = Repairs()

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import groupby
 
 from runbook.cluster import clients, repair_files
 from runbook.cluster.commands import guarded, path_in_run_dir, script
 from runbook.model import repair_order
-from runbook.model.procedure import Procedure
 from runbook.model.repair import Repair
 from runbook.model.repairs import Renew
 from runbook.model.services import API_AND_CONTROLLERS, ETCD
@@ -45,20 +43,6 @@ def build_last_steps(repairs: Sequence[Repair]) -> Iterator[Step]:
     for entry_index, repair in enumerate(repairs):
         if isinstance(repair, Renew) and not restarts_services(repairs, entry_index):
             yield RestartOtherPods(entry_index, repair)
-
-
-def in_legacy_order(procedure: Procedure) -> Procedure:
-    """Return the procedure as the journals of runbook 0.3.0 have it: all hosts' files, and then all restarts."""
-    order: list[type[Step]] = [MendBeforeKey, RenewCertificates, MendManifest, RestartClients]
-    legacy_steps = (step for step in procedure.steps if not isinstance(step, (RenewIfDown, RestartOtherPods)))
-    ordered: list[Step] = []
-    for is_renewal, group in groupby(legacy_steps, lambda step: type(step) in order and _is_renewal_step(step)):
-        ordered += sorted(group, key=lambda step: order.index(type(step))) if is_renewal else list(group)  # noqa: B031
-    return replace(procedure, steps=tuple(ordered))
-
-
-def _is_renewal_step(step: Step) -> bool:
-    return isinstance(step, RepairStep) and isinstance(step.repair, Renew)
 
 
 def _joins_later(repairs: Sequence[Repair], entry_index: int) -> bool:

@@ -10,7 +10,7 @@
 #    come, or cannot: etcd or the API server has a manifest and no sandbox, or this script was killed half-way.
 #
 # ``NAME.stopping.BOOT`` exists from before the removal until the proof. A reboot restarts the kubelet too, so the marker
-# counts only during one boot. A run of 0.3.0 has ``etcd-unseen`` instead, or a time in ``kubelet-refuses``.
+# counts only during one boot. ``runs/migrations.py`` explains ``etcd-unseen`` and a time in ``kubelet-refuses``.
 # shellcheck disable=SC2086 # the names of components are single words
 : from find_manifest.sh "${manifest_name-}" find_manifest
 

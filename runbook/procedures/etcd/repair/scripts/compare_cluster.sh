@@ -1,7 +1,7 @@
 # Prints which cluster this member has now, and which one it had when note_cluster.sh ran.
 #
-# Arguments: the file of note_cluster.sh, the repair's snapshot, then etcdctl with its flags. Without a note, as in a
-# run of 0.3.0, the snapshot must have the UID, or this ends with 4. Read-only.
+# Arguments: the file of note_cluster.sh, the repair's snapshot, then etcdctl with its flags. Without a note,
+# the snapshot must have the UID, or this ends with 4. Read-only.
 : from identity.sh "${identity-}" "${key-}" identify
 : from must.sh must
 
