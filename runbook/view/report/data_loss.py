@@ -8,7 +8,15 @@ from typing import Any
 
 from runbook.base.plain_data import to_plain
 from runbook.base.state_directory import state_path
-from runbook.comparison.amount import Counted, PartlyCounted, Uncounted, add_gaps, describe_gap, objects_found
+from runbook.comparison.amount import (
+    Counted,
+    LossAmount,
+    PartlyCounted,
+    Uncounted,
+    add_gaps,
+    describe_gap,
+    objects_found,
+)
 from runbook.comparison.changes import VERBS
 from runbook.comparison.count import CountedObjects, LossCount, OtherCluster, name_loss_list, parse_newer_copies
 from runbook.comparison.hazards import ACCESS_BACK, ACCESS_CHANGED, HAZARDS, JOBS_RUN_AGAIN, parse_hazards
@@ -165,30 +173,14 @@ def predict_loss(findings: Sequence[Finding], at: str) -> RunLoss:
 
 def find_run_loss(history: RunHistory) -> RunLoss:
     """Return what the run has lost, by the best count that its journal has."""
-    checked = history.check_results
-    results = [result for result in checked if result.check == check_ids.WHAT_IS_LOST]
-    newest = [result for result in results if result.epoch == results[-1].epoch]
+    newest = _list_newest_loss_results(history)
     figures = next((result.data for result in newest if result.data), {})
-    copies: list[NewerCopy] = []
-    for result in newest:
-        copies += parse_newer_copies(result.data)
+    copies = [copy for result in newest for copy in parse_newer_copies(result.data)]
     first = _first_count(history, figures, newest)
-    on_disk = history.loss or LossCount()
-    final = history.loss is not None and _is_better(on_disk, first)
-    count = on_disk
-    if not final:
-        count = replace(first, other_clusters=on_disk.other_clusters, listing_path=on_disk.listing_path)
-    amount = add_gaps(count.amount, *_list_uncounted_writes(history, copies, final=final))
-    if isinstance(amount, Uncounted):
-        amount = Uncounted(describe_gap(on_disk.amount) or amount.why)
-    # What a count could not see may still be a hazard that the first checks have named.
-    hazards = {**({} if isinstance(count.amount, Counted) else first.hazards), **count.hazards}
-    hazards |= parse_hazards(result.data for result in checked if result.check != check_ids.WHAT_IS_LOST)
-    if JOBS_RUN_AGAIN.id in count.hazards and final:  # the count has seen what has happened since the checks
-        hazards[JOBS_RUN_AGAIN.id] = count.hazards[JOBS_RUN_AGAIN.id]
-    restore = history.before_rollbacks
-    if restore.edits != NO_EDITS or restore.has_begun_to_replace_data:
-        hazards = apply_edits(hazards, restore.edits, restore.failed_transactions, is_corrected=not final)
+    final = history.loss is not None and _is_better(history.loss, first)
+    count = _choose_count(history, first, final=final)
+    amount = _complete_amount(history, count, copies, final=final)
+    hazards = _gather_hazards(history, first, count, final=final)
     notes = [result.saw for result in newest if not final or _adds_to_final_count(result)]
     if final:  # otherwise, the findings of the checks name the hazards
         notes = [*_describe_hazards(hazards), *notes]
@@ -219,6 +211,44 @@ def find_run_loss(history: RunHistory) -> RunLoss:
             f"{repair.other_data_dir} on {repair.target}" for repair in history.repairs if repair.other_data_dir
         ),
     )
+
+
+def _list_newest_loss_results(history: RunHistory) -> list[CheckResult]:
+    """Return the findings about the loss, from the last command that has journalled any."""
+    results = [result for result in history.check_results if result.check == check_ids.WHAT_IS_LOST]
+    return [result for result in results if result.epoch == results[-1].epoch]
+
+
+def _choose_count(history: RunHistory, first: LossCount, *, final: bool) -> LossCount:
+    """Return the ``final`` count from the old data on disk, or else the first one with what only the disk has shown."""
+    on_disk = history.loss or LossCount()
+    if final:
+        return on_disk
+    return replace(first, other_clusters=on_disk.other_clusters, listing_path=on_disk.listing_path)
+
+
+def _complete_amount(history: RunHistory, count: LossCount, copies: Sequence[NewerCopy], *, final: bool) -> LossAmount:
+    """Return the count's amount, with the writes that it could not see, or with the best reason for having none."""
+    amount = add_gaps(count.amount, *_list_uncounted_writes(history, copies, final=final))
+    if isinstance(amount, Uncounted):
+        on_disk = history.loss or LossCount()
+        return Uncounted(describe_gap(on_disk.amount) or amount.why)
+    return amount
+
+
+def _gather_hazards(
+    history: RunHistory, first: LossCount, count: LossCount, *, final: bool
+) -> dict[str, CountedObjects]:
+    """Return the hazards that the counts and the other checks have named, and that the run's edits have left."""
+    # What a count could not see may still be a hazard that the first checks have named.
+    hazards = {**({} if isinstance(count.amount, Counted) else first.hazards), **count.hazards}
+    hazards |= parse_hazards(result.data for result in history.check_results if result.check != check_ids.WHAT_IS_LOST)
+    if JOBS_RUN_AGAIN.id in count.hazards and final:  # the count has seen what has happened since the checks
+        hazards[JOBS_RUN_AGAIN.id] = count.hazards[JOBS_RUN_AGAIN.id]
+    restore = history.before_rollbacks
+    if restore.edits != NO_EDITS or restore.has_begun_to_replace_data:
+        return apply_edits(hazards, restore.edits, restore.failed_transactions, is_corrected=not final)
+    return hazards
 
 
 def read_lost_objects(history: RunHistory) -> list[str]:
