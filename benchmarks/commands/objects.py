@@ -49,7 +49,7 @@ def encode(body: Json) -> bytes:
 
 
 def _encode_field(number: int, message: str, value: Any) -> bytes:
-    if message in ("Time", "Quantity", "FieldsV1"):
+    if message in ("Time", "MicroTime", "Quantity", "FieldsV1"):
         return text(number, _encode_field(1, "", value))
     if isinstance(value, int):
         return varint(number << 3) + varint(value)

@@ -87,7 +87,7 @@ def prepare_drill(bench: Bench, shell: Shell, size: int) -> Iterator[Trial]:
     yield Trial({OURS: partial(shell.runbook, "drill", *source), "fetch and etcdutl": by_hand})
 
 
-def prepare_prune(_: Bench, shell: Shell, size: int) -> Iterator[Trial]:
+def prepare_prune(bench: Bench, shell: Shell, size: int) -> Iterator[Trial]:
     hourly, now = MemoryStore(), datetime.now(UTC)
     for age in range(1, size + 1):
         hourly.put(now - timedelta(hours=age), 1000 * (size + 1 - age))
@@ -96,24 +96,17 @@ def prepare_prune(_: Bench, shell: Shell, size: int) -> Iterator[Trial]:
     spec = {"store": {"url": store.as_uri()}, "encrypt": {"recipients": [PUBLIC]}, "keep": keep}
     plan = write_plan(shell.home / "backup.yaml", "EtcdBackup", **spec)
 
-    def refill() -> None:
+    def prune(**program: Path) -> Cost:
         make_empty(shell.state)
         make_empty(store)
         for name, content in hourly.files.items():
             (store / name).write_bytes(content)
-
-    def prune() -> Cost:
-        refill()
-        cost = shell.runbook("snapshot", "prune", plan, "--yes")
+        cost = shell.runbook("snapshot", "prune", plan, "--yes", **program)
         left = len(list(store.glob(f"*.db{SUFFIX}")))
         assert left == kept, f"prune left {left} snapshots instead of {kept}"
         return cost
 
-    def read_and_remove() -> Cost:
-        refill()
-        return shell.script("find store -name '*.json' -exec cat {} + >/dev/null; rm -r store")
-
-    yield Trial({OURS: prune, "cat and rm": read_and_remove})
+    yield Trial(bench.with_both_programs(prune))
 
 
 HALF = Goal("seconds", 0.5, RELEASE)
@@ -121,5 +114,5 @@ ROWS = (
     Row("push", prepare_push, 200_000, "objects, compressed and encrypted", [HALF]),
     Row("fetch", prepare_fetch, 200_000, "objects, compressed and encrypted", [HALF]),
     Row("drill", prepare_drill, 200_000, "objects, at the level data; the largest process may be etcd"),
-    Row("prune", prepare_prune, 10_000, "snapshots, of which a tenth are kept"),
+    Row("prune", prepare_prune, 10_000, "snapshots, of which a tenth are kept", [HALF]),
 )
