@@ -10,6 +10,8 @@ from datetime import datetime
 from typing import Any
 
 _UID = re.compile(r"[!-~]{1,128}")
+_DELETION_TIME = re.compile(rb"\x4a[\x02-\x16]\x08")
+"""How field 9 begins if it is a time. Most values lack these bytes, and searching is much faster than parsing."""
 _RENEWED = re.compile(rb'"renewTime"\s*:\s*"([0-9T:.Z+-]{1,40})"')
 
 
@@ -98,7 +100,7 @@ def _nested_message(data: bytes, *path: int) -> bytes:
 def is_terminating(value: bytes) -> bool:
     """Return True if an object has a ``deletionTimestamp``, which is field 9 of ``ObjectMeta``."""
     if value.startswith(b"k8s\0"):
-        return bool(_nested_message(value[4:], 2, 1, 9))
+        return bool(_DELETION_TIME.search(value) and _nested_message(value[4:], 2, 1, 9))
     try:
         return b"deletionTimestamp" in value and bool(json.loads(value)["metadata"]["deletionTimestamp"])
     except ValueError, KeyError, TypeError, RecursionError:

@@ -37,7 +37,10 @@ def parse_message(data: bytes) -> Message:
 
 def parse_request(data: bytes) -> tuple[int, bytes]:
     """Return the kind and the message of an entry; 0 for an empty one. A bare request of the v2 API counts as V2."""
-    return next(((kind, body) for kind, body in fields(data) if isinstance(body, bytes) and kind != _HEADER), (0, b""))
+    for kind, body in fields(data):
+        if isinstance(body, bytes) and kind != _HEADER:
+            return kind, body
+    return 0, b""
 
 
 def request_id(data: bytes) -> int:
@@ -50,9 +53,12 @@ def operations(kind: int, body: bytes, holds: Callable[[Message], bool]) -> Iter
     if kind != TXN:
         yield kind, parse_message(body)
         return
-    parts = [(number, part) for number, part in fields(body) if isinstance(part, bytes)]
-    branch = _SUCCESS if all(holds(parse_message(part)) for number, part in parts if number == _COMPARE) else _FAILURE
-    for part in (part for number, part in parts if number == branch):
+    parts: dict[int, list[bytes]] = {_COMPARE: [], _SUCCESS: [], _FAILURE: []}
+    for number, part in fields(body):
+        if number in parts and isinstance(part, bytes):
+            parts[number].append(part)
+    branch = _SUCCESS if all(map(holds, map(parse_message, parts[_COMPARE]))) else _FAILURE
+    for part in parts[branch]:
         for number, inner in parse_message(part).items():
             yield from operations(_IN_TXN.get(number, 0), inner, holds)
 

@@ -26,13 +26,16 @@ from runbook.members.recovery.moment import lease_time
 DELETION_VERBS = ("delete", "delete-range", "terminate")
 _TABLES = """
 PRAGMA cache_size = -1000;
-CREATE TABLE keys (key PRIMARY KEY, alive, seen, write, guesses, lease, entry) WITHOUT ROWID;
+CREATE TABLE keys (key PRIMARY KEY, alive, seen, write, guesses, entry, lease) WITHOUT ROWID;
 CREATE INDEX leased ON keys (lease) WHERE lease IS NOT NULL;
 CREATE TABLE events (write, guesses, guessed, time, verb, key, range_end, size, entry, previous_entry);
 CREATE TABLE hints (write INTEGER PRIMARY KEY, guesses, shift);
 CREATE TABLE anchors (write INTEGER PRIMARY KEY, guesses, shift);
 """
 """``write`` counts the requests that wrote, and ``guesses`` the guesses so far. ``shift`` is revision minus write."""
+_MAX_UNSAVED_KEYS = 20_000
+_MAX_UNSAVED_EVENTS = 1000
+"""Rows are saved in batches, because a statement for each write would take longer than all other work on it."""
 _HIGHEST = 2**62
 _GUESSED = -1
 """In place of a key's last write, if that may have failed."""
@@ -116,11 +119,10 @@ class LoggedWrites:
         before_first = (self._entries.first - 1, b"")
         for index, data in itertools.chain([before_first], self._entries.between(0, self._last)):
             tracker.entry = index
-            with contextlib.suppress(*_MALFORMED):
-                tracker.take(*pb.parse_request(data))
+            tracker.take(data)
             if index in self._known_revisions:
                 tracker.hint(tracker.writes, tracker.guesses, self._known_revisions[index])
-        _confirm_hints(db)
+        tracker.finish()
         return db
 
 
@@ -156,11 +158,10 @@ def read_events_of_excerpt(entries: Sequence[ExcerptEntry], revisions: Mapping[i
             tracker.left_out(entry.lasting - lasting)
             tracker.writes = tracker.guesses = entry.writes
             tracker.time, lasting = entry.time, entry.lasting
-            with contextlib.suppress(*_MALFORMED):
-                tracker.take(*pb.parse_request(entry.data))
+            tracker.take(entry.data)
         for write, revision in revisions.items():
             tracker.hint(write, write, revision)
-        _confirm_hints(db)
+        tracker.finish()
         for event in _number_events(db):
             yield from [event] if event.key or event.end else itertools.repeat(event._replace(size=0), event.size)
 
@@ -195,11 +196,13 @@ def _number_events(db: sqlite3.Connection) -> Iterator[LogEvent]:
             may_have_failed = guesses - guessed - before[1]
             yield LogEvent(max(0, write + before[2] - may_have_failed), False, *rest)
             continue
-        near = sorted(filter(None, (after, before)), key=lambda anchor: abs(anchor[1] - guesses))
-        exact = bool(near) and (
-            (near[0][1] == guesses and not guessed) or (len(near) == 2 and near[0][2] == near[1][2])
-        )
-        yield LogEvent(max(0, write + near[0][2]) if near else 0, exact, *rest)
+        is_after_nearer = after and (not before or abs(after[1] - guesses) <= abs(before[1] - guesses))
+        nearest = after if is_after_nearer else before
+        if not nearest:
+            yield LogEvent(0, False, *rest)
+            continue
+        exact = (nearest[1] == guesses and not guessed) or bool(before and after and before[2] == after[2])
+        yield LogEvent(max(0, write + nearest[2]), exact, *rest)
 
 
 def _name_put(value: bytes, existed: int | None) -> str:
@@ -211,13 +214,8 @@ def _name_put(value: bytes, existed: int | None) -> str:
     return "update" if existed else "create"
 
 
-def _upper_bound(start: bytes, end: bytes) -> bytes:
-    """Return the exclusive upper bound of a range of keys.
-
-    In etcd, a range without an end is one key. A range whose end is a zero byte has all later keys.
-    """
-    if not end:
-        return start + b"\0"
+def _upper_bound(end: bytes) -> bytes:
+    """Return the exclusive upper bound of a range of keys. In etcd, one that ends at a zero byte has all later keys."""
     return b"\xff" * 8 if end == b"\0" else end
 
 
@@ -232,6 +230,7 @@ class _KeyState(NamedTuple):
     guesses: int = 0
     entry: int = 0
     """The entry that has the key's value."""
+    lease: str | None = None
 
 
 _UNKNOWN_KEY = _KeyState()
@@ -248,40 +247,67 @@ class _Tracker:
         self.alarms: set[tuple[int, int]] = set()
         self.compared: dict[bytes, tuple[int, int]] = {}
         """Target and operand of the current request's comparisons, by key."""
-        self._last_key: bytes | None = None
-        self._last_state = _UNKNOWN_KEY
-        """A request compares a key and then writes it, so it needs the same row twice."""
+        self._unsaved_keys: dict[bytes, _KeyState] = {}
+        self._unsaved_events: list[tuple[object, ...]] = []
+        self._unsaved_hints: list[tuple[int, int, int]] = []
 
     def hint(self, write: int, guesses: int, revision: int) -> None:
-        self.db.execute("REPLACE INTO hints VALUES (?, ?, ?)", (write, guesses, min(revision, _HIGHEST) - write))
+        self._unsaved_hints.append((write, guesses, min(revision, _HIGHEST) - write))
+
+    def finish(self) -> None:
+        """Complete the tables from which the events are numbered."""
+        self._save_events()
+        _confirm_hints(self.db)
 
     def left_out(self, puts: int) -> None:
         self._add_event("put", b"", size=puts)
 
-    def take(self, kind: int, body: bytes) -> None:
+    def take(self, data: bytes) -> None:
+        """Take the log's next entry. One that is malformed is skipped."""
+        with contextlib.suppress(*_MALFORMED):
+            self._take_request(*pb.parse_request(data))
+        if len(self._unsaved_events) + len(self._unsaved_hints) >= _MAX_UNSAVED_EVENTS:
+            self._save_events()
+        if len(self._unsaved_keys) >= _MAX_UNSAVED_KEYS:
+            self._save_keys()
+
+    def _save_events(self) -> None:
+        self.db.executemany("INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", self._unsaved_events)
+        self.db.executemany("REPLACE INTO hints VALUES (?, ?, ?)", self._unsaved_hints)
+        self._unsaved_events, self._unsaved_hints = [], []
+
+    def _save_keys(self) -> None:
+        rows = ((key, *self._unsaved_keys[key]) for key in sorted(self._unsaved_keys))
+        self.db.executemany("REPLACE INTO keys VALUES (?, ?, ?, ?, ?, ?, ?)", rows)
+        self._unsaved_keys = {}
+
+    def _select_keys(self, query: str, *parameters: object) -> list[bytes]:
+        self._save_keys()
+        return [key for (key,) in self.db.execute(query, parameters)]
+
+    def _take_request(self, kind: int, body: bytes) -> None:
         self.compared, self.guessed = {}, False
         if kind == pb.ALARM:
             pb.change_alarms(self.alarms, body)
-        elif pb.is_refused(self.alarms, kind, body):
+        elif self.alarms and pb.is_refused(self.alarms, kind, body):
             return
         elif kind == pb.GRANT:
             self.granted.add(pb.parse_message(body).get(2, 0))
         elif kind == pb.REVOKE:
             self.writes += self._revoke(pb.parse_message(body).get(1, 0))
         elif kind in (pb.PUT, pb.DELETE, pb.TXN):
-            operations = [pair for pair in pb.operations(kind, body, self._holds) if pair[0] != pb.RANGE]
-            wrote = [
-                self._put(request) if operation == pb.PUT else self._delete(request)
-                for operation, request in operations
-            ]
-            self.writes += any(wrote)
+            wrote = False
+            for operation, request in list(pb.operations(kind, body, self._holds)):  # all comparisons come first
+                if operation != pb.RANGE:
+                    wrote |= self._put(request) if operation == pb.PUT else self._delete(request)
+            self.writes += wrote
 
     def _look_up_key(self, key: bytes) -> _KeyState:
-        if key != self._last_key:
-            query = "SELECT alive, seen, write, guesses, entry FROM keys WHERE key = ?"
+        if key not in self._unsaved_keys:
+            query = "SELECT alive, seen, write, guesses, entry, lease FROM keys WHERE key = ?"
             row = self.db.execute(query, (key,)).fetchone()
-            self._last_key, self._last_state = key, _KeyState(*row) if row else _UNKNOWN_KEY
-        return self._last_state
+            self._unsaved_keys[key] = _KeyState(*row) if row else _UNKNOWN_KEY
+        return self._unsaved_keys[key]
 
     def _holds(self, compare: pb.Message) -> bool:
         key, target = compare.get(pb.COMPARED_KEY, b""), compare.get(pb.TARGET, 0)
@@ -289,7 +315,7 @@ class _Tracker:
         if target <= pb.BY_CHANGE and is_equality_of_one_key:
             number = min(compare.get(pb.OPERANDS + target, 0), _HIGHEST)
             self.compared[key] = (target, number)
-            alive, seen, write, guesses, _ = self._look_up_key(key)
+            alive, seen, write, guesses, _, _ = self._look_up_key(key)
             if 0 < number <= seen and target != pb.BY_CREATION:
                 return False
             if alive is not None and not number and (write != _GUESSED or not seen):
@@ -313,21 +339,24 @@ class _Tracker:
 
     def _delete(self, request: pb.Message) -> bool:
         start, end = request.get(pb.KEY, b""), request.get(pb.END, b"")
-        bounds = (start, _upper_bound(start, end))
-        keys = self.db.execute("SELECT key FROM keys WHERE alive AND key >= ? AND key < ?", bounds).fetchall()
+        if end:
+            query = "SELECT key FROM keys WHERE alive AND key >= ? AND key < ?"
+            keys = self._select_keys(query, start, _upper_bound(end))
+        else:
+            keys = [start] if self._look_up_key(start).alive else []
         is_known_to_be_gone = not keys and not end and self._look_up_key(start).alive is not None
         if is_known_to_be_gone and not self.compared.get(start, (0, 0))[1]:
             return False
         self.guesses += not keys and start not in self.compared
         if end:
             self._add_event("delete-range", start, end)
-        for (key,) in keys if end else [(start,)]:
+        for key in keys if end else [start]:
             self._remove("delete", key)
         return True
 
     def _revoke(self, lease: int) -> bool:
-        keys = self.db.execute("SELECT key FROM keys WHERE lease = ? ORDER BY key", (str(lease),)).fetchall()
-        for (key,) in keys:
+        keys = self._select_keys("SELECT key FROM keys WHERE lease = ? ORDER BY key", str(lease))
+        for key in keys:
             self._remove("expire", key)
         guessed = not keys and lease not in self.granted
         self.guesses += guessed
@@ -340,12 +369,11 @@ class _Tracker:
 
     def _add_event(self, verb: str, key: bytes, end: bytes = b"", size: int = 0, previous_entry: int = 0) -> None:
         row = (self.writes + 1, self.guesses, self.guessed, self.time, verb, key, end, size, self.entry, previous_entry)
-        self.db.execute("INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row)
+        self._unsaved_events.append(row)
 
     def _remember(self, key: bytes, known: _KeyState, alive: bool, lease: int = 0) -> None:
         number_if_compared = self.writes + 1 if key in self.compared else 0
         write = _GUESSED if self.guessed else number_if_compared
         seen = max(known.seen, self.compared.get(key, (0, 0))[1])
-        row = (key, alive, seen, write, self.guesses, str(lease) if lease else None, self.entry if alive else 0)
-        self.db.execute("REPLACE INTO keys VALUES (?, ?, ?, ?, ?, ?, ?)", row)
-        self._last_key = None
+        entry = self.entry if alive else 0
+        self._unsaved_keys[key] = _KeyState(alive, seen, write, self.guesses, entry, str(lease) if lease else None)
