@@ -111,7 +111,8 @@ class Witness:
         if kind in _KINDS_OF_CONTROLLERS and not _list_tools(metadata):
             return Evidence(Origin.CONSEQUENCE, "", metadata)
         writer = self._find_writer(event, metadata)
-        if writer.name == "kubectl" and any(manager.name == RUNBOOK_MANAGER for manager in metadata.managers):
+        is_in_run = any(manager.name == RUNBOOK_MANAGER for manager in metadata.managers)
+        if is_in_run and writer.name == "kubectl" and not writer.subresource:
             writer = writer._replace(name=RUNBOOK_MANAGER)  # a run uses `kubectl apply set-last-applied`
         if _is_by_kubernetes(event, writer) or self._leaves_content(event):
             origin = Origin.CONSEQUENCE
@@ -154,7 +155,9 @@ def _find_later_writer(metadata: Metadata, previous: Metadata, written_at: int) 
 
     # The writer has written twice in one second, has scaled, or has only removed fields.
     if gainers := _find_extra_fields(metadata, previous):
-        return _choose_newest([manager for manager in gainers if manager.time or manager.is_scaler])
+        # runbook's mark has no time. Nor have the earlier managers that it gives back, but those have not written.
+        writers = [one for one in gainers if one.time or one.is_scaler or one.name == RUNBOOK_MANAGER]
+        return _choose_newest(writers)
     if losers := _find_extra_fields(previous, metadata):  # anybody can remove a manager's field
         is_status = all(manager.subresource == "status" for manager in losers)
         return _UNKNOWN_WRITER._replace(subresource="status" if is_status else "")

@@ -19,6 +19,7 @@ from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent
 from runbook.members.recovery.moment import NAMESPACES
 from runbook.model.deployment_tools import HELM, find_tool
+from runbook.undelete.managers import RUNBOOK_MANAGER
 
 PERIOD_SECONDS = 600
 """A writer that has not paused during a whole period of the clock begins a new change with each further period."""
@@ -107,9 +108,9 @@ def _has_lasted_too_long(streak: _Streak, event: LogEvent) -> bool:
 
 
 def _starts_over(streak: _Streak, event: LogEvent) -> bool:
-    """Return True if a tool writes an object again after a while."""
+    """Return True if a tool writes an object again after a while. One run of runbook does that in a later step."""
     is_repeated = event.time - streak.times.get(event.key, event.time) > _REPEAT_SECONDS
-    return is_repeated and bool(find_tool(streak.change.manager))
+    return is_repeated and find_tool(streak.change.manager) not in ("", RUNBOOK_MANAGER)
 
 
 class _ApplicationWrite(NamedTuple):
@@ -181,7 +182,7 @@ class _Grouper:
         evidence = self._witness.examine(event)
         if evidence.origin is Origin.CONSEQUENCE and not (record and evidence.manager):
             return False
-        if record:
+        if record and evidence.manager != RUNBOOK_MANAGER:
             self._releases.add_record(record, event, evidence)
             return True
         if self._releases.add_object(event, evidence):

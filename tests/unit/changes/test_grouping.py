@@ -186,13 +186,34 @@ def test_a_write_of_only_the_field_managers_is_no_change(log):
     assert list_changes(log) == [("runbook", [reverted])]
 
 
-def test_the_further_writes_of_a_revert_are_not_blamed_on_kubectl_or_helm(log):
-    record = "secrets/shop/sh.helm.release.v1.shop.v1"
-    reverted = [log.write(PRICES, "runbook"), log.write(PRICES, "kubectl")]
-    superseded = log.record("shop", 1, "superseded", manager="runbook")
-    log.wait(20)
-    log.write(record, "Helm", has_time=False, is_same=True)
-    assert list_changes(log) == [("runbook", reverted), ("runbook", [superseded])]
+def test_a_revert_is_one_change_with_its_helm_revision(log):
+    earlier, added = (f"secrets/shop/sh.helm.release.v1.shop.v{version}" for version in (2, 3))
+    log.record("shop", 2, "deployed")
+    settle(log)
+    own = [log.record("shop", 3, "deployed", manager="runbook"), log.write(PRICES, "runbook")]
+    own.append(log.record("shop", 2, "superseded", manager="runbook"))
+    log.wait(6)
+    own.append(log.write(PRICES, "kubectl"))  # `kubectl apply set-last-applied`
+    for name in (earlier, added):
+        log.write(name, "Helm", has_time=False, is_same=True)
+    assert list_changes(log) == [("runbook", own)]
+
+
+def test_a_revert_that_only_removes_fields_is_known_by_its_mark(log):
+    log.write(PRICES, ARGO)
+    settle(log)
+    reverted = log.write(PRICES, "runbook", has_time=False)
+    assert list_changes(log) == [("runbook", [reverted])]
+
+
+@pytest.mark.parametrize("versions", [(2, 1, 2, 1), (2, 1, 1, 2)], ids=str)
+def test_the_encrypted_records_of_a_revert_are_one_change(versions):
+    log = MadeLog(encrypted=("secrets/",))
+    log.record("shop", 1, "pending-install")
+    log.record("shop", 1, "deployed")
+    settle(log)
+    own = [log.record("shop", version, "deployed", manager="runbook") for version in versions]
+    assert [revisions for _, revisions in list_changes(log)] == [own]
 
 
 def test_an_operators_custom_resources_are_set_apart():
