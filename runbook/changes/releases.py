@@ -7,6 +7,7 @@ all records. Source: pkg/action and pkg/storage of Helm 3 and 4.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -18,6 +19,8 @@ from runbook.model.deployment_tools import HELM, find_tool
 from runbook.undelete.helm import parse_record_key
 
 _FINAL_STATUSES = ("deployed", "failed", "uninstalled")
+type _Scope = tuple[str, str]
+"""A namespace and the name of a release. "" stands for any."""
 
 
 class Record(NamedTuple):
@@ -47,6 +50,14 @@ class _Operation:
     last_time: int = 0
     keys: set[bytes] = field(default_factory=set)
 
+    @property
+    def release(self) -> str:
+        return f"{self.namespace}/{self.name}"
+
+    @property
+    def scopes(self) -> list[_Scope]:
+        return [(namespace, name) for namespace in (self.namespace, "") for name in (self.name, "")]
+
     def add(self, event: LogEvent) -> None:
         self.change.writes.append(event)
         self.keys.add(event.key)
@@ -63,13 +74,20 @@ class Releases:
         self.changes: list[Change] = []
         self._open: dict[str, _Operation] = {}
         """By NAMESPACE/NAME."""
+        self._in_scope: dict[_Scope, set[str]] = defaultdict(set)
+        self._may_end: set[str] = set()
+        """The open runs that may not be waiting. The others can be many, because a killed run waits forever."""
         self._now = 0
 
     def are_under_way(self, now: int) -> bool:
         """End the runs that are over at this time, and return True if any other is left."""
         if now != self._now:
             self._now = now
-            self._open = {name: run for name, run in self._open.items() if run.is_waiting or not run.has_paused(now)}
+            runs = [run for release in self._may_end if (run := self._open.get(release)) and not run.is_waiting]
+            self._may_end = {run.release for run in runs}
+            for run in runs:
+                if run.has_paused(now):
+                    self._close(run)
         return bool(self._open)
 
     def add_record(self, record: Record, event: LogEvent, evidence: Evidence) -> Change:
@@ -80,7 +98,10 @@ class Releases:
         if run is None or _begins_another(run, record, event):
             run = self._open[release] = _Operation(record.namespace, record.name, Change(subject=record.name))
             self.changes.append(run.change)
+            for scope in run.scopes:
+                self._in_scope[scope].add(release)
         run.add(event)
+        self._may_end.add(release)
         if is_deletion:
             run.is_waiting = run.is_waiting and record.version != run.version
             return run.change
@@ -96,7 +117,7 @@ class Releases:
             run.change.subject = f"{record.name}.v{record.version}"
             run.is_uninstall = status == "uninstalling" or (not status and event.verb == "update")
         if status in _FINAL_STATUSES:
-            del self._open[release]
+            self._close(run)
         # An encrypted record hides its status. If Helm goes on after an update of it, the next write follows at once.
         run.is_waiting = bool(status) or event.verb != "update"
         return run.change
@@ -110,6 +131,11 @@ class Releases:
         run.add(event)
         run.is_waiting = True
         return run.change
+
+    def _close(self, run: _Operation) -> None:
+        del self._open[run.release]
+        for scope in run.scopes:
+            self._in_scope[scope].discard(run.release)
 
     def _find_writer(self, event: LogEvent, evidence: Evidence) -> _Operation | None:
         run = self._find_owner(event, evidence) if evidence.manager else None
@@ -129,9 +155,9 @@ class Releases:
         if release := evidence.applications.get(HELM):
             return self._open.get(release)
         namespace = namespace_of(event.key).decode(errors="replace")
-        runs = [run for run in self._open.values() if namespace in ("", run.namespace)]
-        runs = [run for run in runs if run.name == evidence.metadata.marks.get(INSTANCE_LABEL)] or runs
-        return runs[0] if len(runs) == 1 else None
+        name = evidence.metadata.marks.get(INSTANCE_LABEL, "")
+        releases = self._in_scope.get((namespace, name)) or self._in_scope[namespace, ""]
+        return self._open[next(iter(releases))] if len(releases) == 1 else None
 
 
 def _begins_another(run: _Operation, record: Record, event: LogEvent) -> bool:

@@ -341,6 +341,15 @@ def test_a_helm_uninstall_is_one_change(installed):
     assert list_changes(log) == [("helm", own), ("helm", [again])]
 
 
+def test_a_hook_joins_the_only_release_that_is_in_question(log):
+    shop, ads = [log.record("shop", 1, "pending-install")], [log.record("ads", 1, "pending-install")]
+    unclear = log.write("jobs/shop/a", "helm", **HOOK)
+    ads.append(log.write("clusterroles/b", "helm", labels={"app.kubernetes.io/instance": "ads"}, **HOOK))
+    ads.append(log.record("ads", 1, "deployed"))
+    shop.append(log.write("jobs/shop/c", "helm", **HOOK))
+    assert list_changes(log) == [("helm", shop), ("helm", ads), ("helm", [unclear])]
+
+
 def act_at_random(log, chance):
     namespace = chance.choice(("shop", "bank"))
     name = f"{chance.choice(('configmaps', 'secrets'))}/{namespace}/c{chance.randrange(6)}"
