@@ -53,7 +53,7 @@ GOALS = (
         "power cut: command to first answer, against the release",
         "power-cut runbook outage",
         "power-cut release outage",
-        1.1,
+        0.85,
     ),
     ("healthy cluster: outage, against the release", "healthy runbook outage", "healthy release outage", 1.0),
 )

@@ -15,7 +15,7 @@ from runbook.base.text import group_hosts_by_message
 from runbook.engine.command_journal import JournalRecorder
 from runbook.engine.context import RunContext
 from runbook.engine.operation import Operation
-from runbook.engine.probing import ask_if_done_or_ready, ask_once, ask_until
+from runbook.engine.probing import TURN_POLL_INTERVAL, ask_if_done_or_ready, ask_once, ask_until
 from runbook.engine.recent_answers import KnownNotDone, RecentAnswers
 from runbook.model.absent_nodes import may_be_absent
 from runbook.model.check import CheckStep
@@ -289,7 +289,7 @@ class Executor:
         for name, actions in actions_by_host.items():
             result = self.run_actions(step, {name: actions}, purpose, send)[name]
             if result.ok and name != list(actions_by_host)[-1]:
-                ask_until(self.hosts, {name: turns[name]}, self.clock)
+                ask_until(self.hosts, {name: turns[name]}, self.clock, interval=TURN_POLL_INTERVAL)
 
     def undo(self, step: Step, send: ActionSender | None = None) -> None:
         """Wait until the hosts are idle, then undo the step on all of them."""

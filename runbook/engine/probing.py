@@ -17,6 +17,8 @@ from runbook.model.transport import Hosts
 
 POLL_INTERVAL = 0.2
 """Seconds between two rounds of questions while waiting."""
+TURN_POLL_INTERVAL = 0.05
+"""The same while the next host waits for its turn. That question is cheap, and each host's delay adds to the outage."""
 
 
 def ask_with_retry(hosts: Hosts, commands: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
@@ -158,6 +160,8 @@ def ask_until(
     clock: Clock,
     ask_only_once: Collection[str] = (),
     asked_at: dict[str, float] | None = None,
+    *,
+    interval: float = POLL_INTERVAL,
 ) -> dict[str, HostAnswer]:
     """Ask until each host says yes, or a final no, or its probe's time is up.
 
@@ -184,7 +188,7 @@ def ask_until(
                 asked_at[host] = now
                 del awaited[host]
         if awaited and not any(answer.is_yes for answer in latest.values()):
-            clock.sleep(POLL_INTERVAL)
+            clock.sleep(interval)
     return {host: answers[host] for host in probes}
 
 
