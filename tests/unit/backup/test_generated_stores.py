@@ -8,18 +8,17 @@ from datetime import datetime
 
 import pytest
 import yaml
-from click.testing import CliRunner
 
 from runbook.backup import restorable
 from runbook.backup.pruning import Pruner
 from runbook.base.errors import Refused
 from runbook.base.sshsig import load_key
-from runbook.cli.main import cli
 from runbook.cluster.identity import Identity
 from runbook.planfile.load import load_backup
 from runbook.sources.opening import held_copy
 from runbook.stores.registry import open_store
 from tests.support.backup_plan import NODES
+from tests.support.driver.in_process import invoke
 from tests.support.shipped_logs import History
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.store import REVISION
@@ -113,7 +112,7 @@ def store(request, tmp_path, monkeypatch):
 
 
 def passes_the_check(plan):
-    done = CliRunner().invoke(cli, ["snapshot", "list", str(plan), f"--max-age={MAX_AGE_HOURS}h"])
+    done = invoke("snapshot", "list", str(plan), f"--max-age={MAX_AGE_HOURS}h")
     assert done.exit_code in (0, 3), done.output
     return done.exit_code == 0
 

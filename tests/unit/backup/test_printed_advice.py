@@ -7,12 +7,10 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.backup.follow.chain import Chain
 from runbook.base.errors import Refused, RunbookError
 from runbook.base.text import rfc3339
-from runbook.cli.main import cli
 from runbook.etcd_files.wal.records import encode_message
 from runbook.members.followed.segment import Header
 from runbook.members.recovery.rebuild import open_database
@@ -20,6 +18,7 @@ from runbook.operate.snapshots import recovered_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.operate.snapshots.store_selection import select_snapshot
 from runbook.planfile.load import load
+from tests.support.driver.in_process import invoke
 from tests.support.shipped_logs import History
 from tests.support.store import REVISION, SAMPLE
 
@@ -157,10 +156,6 @@ def test_the_warning_of_a_newer_log_stops_at_its_gap(history, spoil, intact):
         assert restore(history, warning.do.split()[-1]).revision == REVISION + intact
     else:
         assert "?latest" not in warning.do
-
-
-def invoke(*words):
-    return CliRunner().invoke(cli, list(map(str, words)), prog_name="runbook")
 
 
 def test_the_retry_of_a_list_keeps_its_options(history):

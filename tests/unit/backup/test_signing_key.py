@@ -6,13 +6,11 @@ import subprocess
 from dataclasses import replace
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.backup import pruning
 from runbook.backup.schedule.cronjob import plan_for_pod
 from runbook.backup.signing import Signing
 from runbook.base.sshsig import load_key
-from runbook.cli.main import cli
 from runbook.drill.record import DrillRecord
 from runbook.drill.snapshot import obtain
 from runbook.model.drill_plan import Drill
@@ -21,6 +19,7 @@ from runbook.model.retention import RetentionCounts
 from runbook.stores import catalogue
 from runbook.stores.sidecar import StoredBundle, with_signature
 from tests.support.backup_plan import make_backup_plan
+from tests.support.driver.in_process import invoke
 from tests.support.forks import BUMP, make_fork, write_record
 from tests.support.shipped_logs import History
 from tests.support.snapshot_file import keyspace, snapshot
@@ -61,7 +60,7 @@ def test_a_newer_snapshot_with_another_key_fails_the_checks_of_the_backup_plan(h
     history.save(2)
     history.key = load_key(history.home / "wrong")
     history.save(1)
-    done = CliRunner().invoke(cli, ["snapshot", *words, str(make_plan(history, "wrong").file), "--output=json"])
+    done = invoke("snapshot", *words, str(make_plan(history, "wrong").file), "--output=json")
     assert json.loads(done.stdout)["reference"] == "snapshot-not-signed"
 
 
@@ -78,11 +77,11 @@ def test_verify_fails_if_an_unconfirmed_record_would_block_the_restore(history, 
     history.save(1, revision=REVISION + 9)
     write_record(history.shelf.path, make_fork(REVISION, hours_ago=0.5))
     words = ["snapshot", "verify", str(make_plan(history, "key").file), "--output=json"]
-    assert json.loads(CliRunner().invoke(cli, words).stdout).get("reference") == "snapshot-not-signed"
+    assert json.loads(invoke(*words).stdout).get("reference") == "snapshot-not-signed"
     restored = snapshot(keyspace([(REVISION + BUMP, b"/registry/configmaps/default/new", b"v")]))
     newer = history.shelf.put(restored, hours=0.1, now=history.now)
     history.shelf.write(with_signature(replace(newer, revision=REVISION + BUMP), history.key))
-    done = CliRunner().invoke(cli, words)
+    done = invoke(*words)
     assert json.loads(done.stdout).get("name") == newer.name, done.output
 
 

@@ -7,11 +7,10 @@ from pathlib import Path
 import click
 import pytest
 import yaml
-from click.testing import CliRunner
 
-from runbook.cli.main import cli
 from tests.support.backup_plan import cronjob, make_backup_plan, units
 from tests.support.drill_schedules import POD
+from tests.support.driver.in_process import invoke
 from tests.support.fleets import EXAMPLE
 from tests.unit.drill.conftest import drills as drills
 
@@ -29,7 +28,7 @@ def require_valid_command(words):
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(click.Context, "invoke", note)
-        done = CliRunner().invoke(cli, words, prog_name="runbook")
+        done = invoke(*words)
     assert done.exit_code == 0, done.output
     return seen[-1]
 

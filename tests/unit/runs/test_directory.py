@@ -12,12 +12,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from click.testing import CliRunner
 
 from runbook.base.errors import RunbookError
-from runbook.cli.main import cli
 from runbook.runs import directory as runs
 from runbook.runs import signing
+from tests.support.driver.in_process import invoke
 from tests.support.golden import golden
 
 GOOD = "prod-20260409t140000z-0001"
@@ -36,16 +35,15 @@ def test_a_run_directory_with_an_impossible_time_in_its_name_breaks_no_command(h
     strange = runs.create(f"prod-{stamp}-0002", b"plan", {"plan_sha256": "", "nodes": ["m1"]})
     assert {run.id for run in runs.all_runs()} == {GOOD, strange.id}
     for words in (["runs"], ["status", GOOD], ["status", strange.id]):
-        assert CliRunner().invoke(cli, words).exit_code == 0
+        assert invoke(*words).exit_code == 0
 
 
 def test_a_pipe_in_place_of_the_journal_does_not_block_runs_or_status(home: Path) -> None:
     runs.create(GOOD, b"plan", {"plan_sha256": "", "nodes": ["m1"]})
     (home / "runs/pipe").mkdir()
     os.mkfifo(home / "runs/pipe/journal.jsonl")
-    assert CliRunner().invoke(cli, ["runs"]).exit_code == 0
-    done = CliRunner().invoke(cli, ["status", "pipe"])
-    assert isinstance(done.exception, SystemExit), done.exception
+    assert invoke("runs").exit_code == 0
+    done = invoke("status", "pipe")
     assert done.exit_code == 4
 
 
@@ -75,7 +73,7 @@ def test_a_strange_directory_is_not_taken_for_a_run_that_is_meant(home: Path) ->
     (home / "runs/device/journal.jsonl").symlink_to("/dev/tty")
     (home / "runs/file").touch()
     (home / "runs/loop").symlink_to("loop")
-    done = CliRunner().invoke(cli, ["status", "--output", "json"])
+    done = invoke("status", "--output", "json")
     assert json.loads(done.stdout)["run"] == good.id
     named = [name for name in ("0002", "pipe", "device", "file", "loop") if re.search(rf"[/-]{name}\b", done.stderr)]
     assert named == ["0002", "pipe", "device"]
@@ -88,7 +86,7 @@ def test_a_pipe_in_place_of_any_file_of_a_run_blocks_no_command(home: Path, name
     run = runs.create(GOOD, b"plan", {"plan_sha256": "", "nodes": ["m1"], "plan_base": "/"})
     (run.path / name).unlink(missing_ok=True)
     os.mkfifo(run.path / name)
-    done = CliRunner().invoke(cli, [verb] if verb == "runs" else [verb, GOOD])
+    done = invoke(verb) if verb == "runs" else invoke(verb, GOOD)
     assert done.exit_code != 1, done.output
 
 
@@ -107,7 +105,7 @@ def test_an_unreadable_run_of_another_user_is_listed_with_the_reason(
 
     monkeypatch.setattr(os, "stat", partial(closed, call=real))
     monkeypatch.setattr(os, "open", partial(closed, call=opened))
-    done = CliRunner().invoke(cli, ["runs", "--output", "json"])
+    done = invoke("runs", "--output", "json")
     told = {run["run"]: run.get("why", "") for run in json.loads(done.stdout)["runs"]}
     assert "Permission denied" in told[other.id]
     assert not told[GOOD]
