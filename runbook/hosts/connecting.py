@@ -170,7 +170,8 @@ def _describe_correction(plan: Plan, file: _LoginFile, run_id: str, copy_path: s
         return f"correct {file.plan_key} in {plan_file}"
     if copy_path:
         copy = format_word(copy_path)
-        return f"cp {plan_file} {copy}, correct {file.plan_key} in {copy}, then: runbook resume {run_id} --plan {copy}"
+        resume = f"runbook resume {run_id} --plan {copy}"
+        return f"cp -i {plan_file} {copy}, correct {file.plan_key} in {copy}, then: {resume}"
     option = "--identity-file" if file.is_identity_file else "--known-hosts-file"
     adopt = adopt_command(file.places[0], run_id, omit_option=option)
     return f"set the correct path for this run: {adopt} {option} FILE"

@@ -249,7 +249,10 @@ def require_finishable(history: RunHistory, run_id: str, *, accept: bool) -> Non
         sentences = next_steps.describe_from_journal(history, run_id)
         sentences["next"] = (
             *run_commands.advise_catching_up(history, run_id),
-            NextStep(f"runbook finish {run_id} --accept"),
+            NextStep(
+                f"runbook finish {run_id} --accept",
+                "gives up the pending steps, and removes the run's files, so a rollback is no longer possible",
+            ),
         )
         raise UsageError(
             f"{run_id} has pending steps on {', '.join(history.absent)}: they cannot run after `runbook finish`",

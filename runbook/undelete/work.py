@@ -148,7 +148,9 @@ def describe_setting_aside(view: ClusterObjects, kubeconfig: str) -> str:
         return ""
     kubectl = format_command(t"kubectl --kubeconfig={kubeconfig}")
     file = "apiservices.yaml"
-    aside = format_command(t"{kubectl:shell} get {names} -o yaml > {file} && {kubectl:shell} delete -f {file}")
+    # If the command is typed again, `get` fails. It must not empty the only copy.
+    save = format_command(t"{kubectl:shell} get {names} -o yaml > {file}.new && mv -b {file}.new {file}")
+    aside = format_command(t"{save:shell} && {kubectl:shell} delete -f {file}")
     return f"save and remove the APIService: `{aside}`; after the run, put it back: `{kubectl} create -f {file}`"
 
 

@@ -13,6 +13,7 @@ from runbook.checks.preflight import etcd_tools, kubeadm_hosts
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, on_nodes
 from runbook.cluster import ports, tools
+from runbook.cluster.repair_files import describe_reset
 from runbook.hosts.commands import is_node, read_only_command, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered, plan_hosts
 from runbook.model.finding import Finding
@@ -40,7 +41,7 @@ def absent_paths_question(paths: Iterable[str]) -> Command:
 class NewMachines(Check, id="NewMachines"):
     """Each host is empty, and has the files that the manifests mount."""
 
-    advice = "Use a new machine, or save this one's /etc/kubernetes and etcd data before `kubeadm reset`."
+    advice = "Use a new machine, or empty this one with the command in the finding, which saves its files first."
     if_ignored = "the pod that needs the path does not start, and the run halts"
     guards = "the run could overwrite another cluster's files, and its rollback could remove that cluster's pods"
 
@@ -103,10 +104,10 @@ def _find_signs_of_use(target: Target, files: Result, pods: Result, sockets: Res
     earlier_look = target.inputs.earlier_look
     has_own_files = bool(earlier_look and earlier_look.has_own_files)
     if (names := files.out.splitlines()) and not has_own_files:
+        reset = describe_reset(*filter(None, (target.node.paths.data_dir, target.node.paths.wal_dir)))
         do = (
-            "if the cluster's hosts still exist, type `runbook triage`; to empty this machine, "
-            "copy /etc/kubernetes to a safe place, and type `kubeadm reset` there, which deletes the machine's "
-            "certificates, keys, manifests and pods"
+            "if the cluster's hosts still exist, type `runbook triage`; "
+            f"to empty this machine and remove its pods, type {reset}"
         )
         if data := next((name for name in names if name.endswith("/member")), None):
             do = (

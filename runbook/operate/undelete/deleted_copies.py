@@ -163,7 +163,7 @@ def _remove_unneeded_copies(copies: Collection[KeptCopy], findings: Sequence[Fin
             remove_command = format_command(t"rm {copy.path}")
             yield (
                 f"An encrypted copy stays until {utc(copy.expires_at)}, because {reason}. "
-                f"To delete it now:\n  {remove_command}"
+                f"It may be the only copy of those objects. To delete it now:\n  {remove_command}"
             )
         except OSError as error:
             yield f"The copy {copy.path} could not be removed: {error.strerror}."

@@ -219,7 +219,7 @@ def _salvage_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
 def _growth_tasks(history: RunHistory) -> Iterator[dict[str, str]]:
     file = Run(state_path() / "runs" / history.run_id).grow_plan_path
     if file.exists():
-        why = "add those hosts as members again with this plan, which also works after `kubeadm reset`"
+        why = "add those hosts as members again with this plan"
         when = "once the hosts of the other control planes answer"
         yield {"why": why, "on": "", "command": format_command(t"runbook run {file}"), "when": when}
 
