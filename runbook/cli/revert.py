@@ -195,6 +195,7 @@ def _require_fitting_options(to: str, through: str, run_id: str | None, snapshot
             reference="revert-moments",
             facts="nothing was changed",
             meaning="--to is a moment before the mistake, and --through is a moment after it",
+            next=(RepeatCommand.changing({"--to": through, "--through": to}, "if you have swapped the two moments"),),
         )
 
 

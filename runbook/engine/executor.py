@@ -19,7 +19,7 @@ from runbook.engine.probing import TURN_POLL_INTERVAL, ask_if_done_or_ready, ask
 from runbook.engine.recent_answers import KnownNotDone, RecentAnswers
 from runbook.model.absent_nodes import may_be_absent
 from runbook.model.check import CheckStep
-from runbook.model.command_lines import adopt_command
+from runbook.model.command_lines import adopt_command, continuing_command
 from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.reason import ANSWERS_AGAIN, Reason
@@ -394,9 +394,8 @@ class Executor:
         """Return the command without these hosts, if they are a minority and so may be wrong or compromised."""
         if not may_be_absent(self.plan, {*refusing, *self.inputs.absent}):
             return []
-        names = " ".join(f"--without {name}" for name in refusing)
         why = f"only if no other host reports this, and you do not trust {', '.join(refusing)}"
-        return [NextStep(f"runbook resume {self.inputs.run} {names}", why)]
+        return [continuing_command(self.inputs.run).extending({"--without": refusing}, why)]
 
     def _require_complete_journal(self) -> None:
         """Raise Halted if a host's copy of the journal has lines that this machine's journal has lost."""

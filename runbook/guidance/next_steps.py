@@ -12,6 +12,7 @@ from runbook.base.pasting import Prose, format_command
 from runbook.base.text import format_timestamp, group_hosts_by_message
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.run_commands import advice_without_hosts, format_hosts_answer
+from runbook.model.command_lines import continuing_command
 from runbook.model.data_directories import hidden_dirs_parent
 from runbook.model.hidden_directories import HiddenDirectory
 from runbook.model.recovery_url import FRESHEST
@@ -121,7 +122,7 @@ def _advise_restoring_set_aside_data(history: RunHistory, members: Sequence[Targ
 
 def describe_missing_run_dir(history: RunHistory, run_id: str, hosts: Sequence[str]) -> ClosingSentences:
     """Return the sentences if the run's directory is gone from hosts, but other traces of the run are left."""
-    retry_command = f"runbook resume {run_id}"
+    retry_command = continuing_command(run_id).command
     if history.status in UNFINISHED_ROLLBACK:
         retry_command = run_commands.rollback_command(history, run_id).command
     return {

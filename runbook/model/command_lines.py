@@ -113,6 +113,13 @@ def run_command(plan: Plan) -> NextStep:
     return NextStep(format_command(t"runbook run {plan.file}"))
 
 
+def continuing_command(run_id: str) -> NextStep:
+    """Return the command that tries again: the typed `resume` or `rollback`, and after another verb `resume`."""
+    if typed_command.current().verb in ("resume", "rollback"):
+        return RepeatCommand.unchanged()
+    return NextStep(f"runbook resume {run_id}")
+
+
 def preview_command(plan: Plan, note: str = "", *, check: bool = True) -> NextStep:
     """Return the command that previews what :func:`run_command` would do. With ``check``, that is the dry run."""
     return preview_of(run_command(plan), note, check=check)

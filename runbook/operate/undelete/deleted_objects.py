@@ -83,9 +83,8 @@ def capture_deleted_objects(
             entry.source for entry in cluster_objects.undelete_entries(plan)
         )
         error.facts = "nothing was changed"
-        error.next = (
-            error.next if error.reference == "revert-empty" else (RepeatCommand.unchanged("after fixing the problem"),)
-        )
+        if error.reference not in ("revert-empty", "revert-other-cluster"):  # the same command would fail again
+            error.next = (RepeatCommand.unchanged("after fixing the problem"),)
         error.meaning = _NEEDS_BACKUP_TEXT if is_compacted else " ".join(references()[error.reference])
         if isinstance(error, NotFound) and error.instead:
             error.meaning = "these objects can come back without a backup"

@@ -264,7 +264,9 @@ class RevertReader:
         )
         if uid and own_uid and uid != own_uid:
             message = f"{state.source} belongs to another cluster: its kube-system has the UID {uid}, and not {own_uid}"
-            raise Refused(message, reference="revert-other-cluster")
+            other_source = RepeatCommand.changing({"--snapshot": "URL"}, "replace URL with a backup of this cluster")
+            steps = [other_source] if typed_command.current().has("--snapshot") else []
+            raise Refused(message, reference="revert-other-cluster", next=steps)
 
     def _resolve_names(self, states: States) -> Sequence[ObjectName]:
         """Return the entries' names, with the short names of custom resources spelt out. Raises NotFound."""

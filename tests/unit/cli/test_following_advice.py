@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import re
 import shlex
-import subprocess
 from dataclasses import replace
 from unittest import mock
 
@@ -15,26 +14,23 @@ from runbook.model.finding import OTHER_SOURCES, Finding, Severity
 from runbook.model.step import EMPTY_PROBE, Phase, Step
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.planning import run_inputs
-from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from tests.support.colleagues import Colleagues
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.machine import MANIFEST
+from tests.support.following_advice import OLD, RESTORED, data_of, follow, history, refuse, run_words
 from tests.support.manifest_edits import edit
 from tests.support.own_steps_team import pause, step
 from tests.support.patching import everywhere
 from tests.support.staging import interrupt_staging
 from tests.support.waiting_cluster import WaitingCluster
 from tests.unit.cli.test_commands import break_rm
-from tests.unit.operate.test_revival import halt_before, list_kinds_of_data, put_back, swap_only
+from tests.unit.operate.test_revival import halt_before, put_back, swap_only
 
 pytestmark = pytest.mark.slow
 
-LOCAL_PROGRAMS = ("cp", "df", "ls")
-"""The tests run these as printed. They run no `ssh`, because the fake hosts have the addresses of real ones."""
 REAL_INPUTS = dict(vars(run_inputs))
 """The functions as they are before a ``FakeDriver`` replaces them."""
-RESTORED, OLD = {"the plan's snapshot"}, {"old"}
 NOT_READY = Finding("Nodes", "m1", Severity.BLOCKS, "2 of 3 nodes are ready", "wait")
 
 
@@ -46,48 +42,6 @@ def responder(tmp_path, monkeypatch):
 @pytest.fixture
 def cluster(responder):
     return WaitingCluster(responder)
-
-
-def reference_of(typed):
-    return "".join(re.findall(r"^Reference: +(\S+)", typed.stderr, re.MULTILINE)[-1:])
-
-
-def refuse(responder, reference, *words):
-    """Type a command that must end with this reference."""
-    typed = responder.runbook(*words, code=None)
-    assert reference_of(typed) == reference, typed.stderr
-    return typed
-
-
-def follow(responder, refused, *, until="", **placeholders):
-    """Type the advice up to its first `runbook` command, which must succeed, or end with the reference ``until``.
-
-    A command that only lacks a terminal for its question is confirmed in the way that it advises.
-    """
-    for advice in refused.next:
-        program, *words = (placeholders.get(word, word) for word in shlex.split(advice.command))
-        if program == "runbook":
-            typed = responder.runbook(*words, code=None)
-            if reference_of(typed) == "no-terminal":
-                return follow(responder, typed, until=until)
-            assert reference_of(typed) == until, f"{advice}\n{typed.stderr}"
-            assert until or typed.returncode == 0
-            return typed
-        if program in LOCAL_PROGRAMS:
-            subprocess.run([program, *words], stdin=subprocess.DEVNULL, capture_output=True, check=False)
-    raise AssertionError(f"no runbook command is advised:\n{refused.stderr}")
-
-
-def run_words(responder, *options):
-    return "run", responder.plan_path, "--yes", *options
-
-
-def data_of(responder):
-    return list_kinds_of_data(responder.world)
-
-
-def history():
-    return replay_run(all_runs()[0])
 
 
 # The refusals that guard data.
@@ -452,3 +406,17 @@ def test_the_run_that_a_refusal_advises_keeps_the_checks_of_its_source(responder
     assert refused.next
     for advice in refused.next:
         assert source in shlex.split(advice.command)
+
+
+def test_finish_without_a_host_keeps_the_users_options(responder):
+    responder.restore()
+    responder.silent = {"m3"}
+    refused = refuse(responder, "cluster-not-serving", "finish", "--discard-kept", "--yes")
+    again, without_host = (advice.command for advice in refused.next if advice.verb == "finish")
+    assert again.endswith("--discard-kept --yes")
+    assert without_host.endswith("--discard-kept --accept")
+
+
+def test_the_node_that_has_the_snapshot(responder):
+    responder.plan_path.write_text(responder.plan_path.read_text().replace("file:///s.db", "host://m2/opt/etcd.db"))
+    follow(responder, refuse(responder, "node-holds-snapshot", *run_words(responder, "--without", "m2")))
