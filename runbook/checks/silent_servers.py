@@ -19,8 +19,7 @@ from runbook.cluster.repair_files import wal_directory
 from runbook.hosts.commands import read_only_script
 from runbook.model.plan import Node
 from runbook.model.sequels import AskHosts
-from runbook.model.silences import Silence, Silences
-from runbook.model.step import Command, Result
+from runbook.model.step import Command, Result, Silence, Silences
 from runbook.model.timeouts import has_timed_out
 
 LOG_AGE_SCRIPT = shell("log_age", "silences.LOG_AGE")

@@ -12,7 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar, NamedTuple
 
 from runbook.base.redaction import Secret, redact
 from runbook.base.shell import Script
@@ -27,9 +27,6 @@ from runbook.model.reason import Reason
 from runbook.model.time_limit import TIMED_OUT
 from runbook.model.trouble import HostFailure
 from runbook.model.workers import WorkersBefore
-
-if TYPE_CHECKING:
-    from runbook.model.silences import Silences
 
 
 class Phase(StrEnum):
@@ -313,6 +310,23 @@ def probe(
 
 EMPTY_PROBE = Probe()
 """The empty probe, which always succeeds."""
+
+
+class Silence(NamedTuple):
+    """A question that has timed out, with its time limit and the moment of the command's clock at which it was sent."""
+
+    result: Result
+    timeout: float
+    asked_at: float
+
+
+@dataclass
+class Silences:
+    """The waits for a server that one command has made in vain. All its checks share this. It is never stored."""
+
+    by_host_and_subject: dict[tuple[str, str], Silence] = field(default_factory=dict)
+    has_seen_life: bool = False
+    """The cluster has had a quorum, a member has written, or a silent server has answered. No wait is spared then."""
 
 
 @dataclass(frozen=True)

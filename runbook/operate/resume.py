@@ -15,8 +15,7 @@ from runbook.guidance.ignored_checks import OPTION, require_ignorable
 from runbook.model.events import Event
 from runbook.model.own_step import SKIPPED_STEPS
 from runbook.model.plan import Plan
-from runbook.model.silences import Silences
-from runbook.model.step import RunInputs
+from runbook.model.step import RunInputs, Silences
 from runbook.operate import preconditions
 from runbook.operate.consent.assessment import ask_before_continuing
 from runbook.operate.consent.prompt import Consent

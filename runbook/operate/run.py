@@ -14,7 +14,7 @@ from runbook.guidance.findings import blocking_groups
 from runbook.hosts.connecting import host_connector
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.silences import Silences
+from runbook.model.step import Silences
 from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.consent.prompt import Assessment, Consent

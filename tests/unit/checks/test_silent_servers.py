@@ -11,8 +11,7 @@ from runbook.checks.runner import inspect
 from runbook.checks.silent_servers import BRIEF_SECONDS, LOG_AGE_SCRIPT, SilentServers
 from runbook.cluster.member_questions import member_list_question, status_question
 from runbook.model.check import CheckList
-from runbook.model.silences import Silences
-from runbook.model.step import Result, RunInputs, Target
+from runbook.model.step import Result, RunInputs, Silences, Target
 from runbook.model.time_limit import TIMED_OUT
 from runbook.model.timeouts import with_longer_timeout
 from tests.support.fake.clock import FakeClock
