@@ -140,3 +140,8 @@ def group_hosts_by_message(by_host: Iterable[tuple[str, str]]) -> list[str]:
         label = ", ".join(name for name in names if name)
         lines.append(f"{label}: {message}" if label else message)
     return lines
+
+
+def list_briefly(things: Iterable[object], limit: int = 12) -> str:
+    """Return the first of these for a message, and count the others."""
+    return list_first_few(list(dict.fromkeys(map(str, things))), limit)

@@ -6,8 +6,6 @@ from dataclasses import dataclass, field
 
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent
 
-PAUSE_SECONDS = 15
-"""A longer pause ends a change. The log's clock is the Leases, of which a node renews one in ten seconds."""
 CREATED, UPDATED, DELETED = "created", "updated", "deleted"
 WRITTEN = "written"
 """The log does not show whether the object had existed."""

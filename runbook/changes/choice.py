@@ -6,9 +6,9 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from runbook.base.errors import NextStep, Refused, RepeatCommand
-from runbook.changes.change import CREATED, DELETED, PAUSE_SECONDS, Change
+from runbook.changes.change import CREATED, DELETED, Change
 from runbook.changes.grouping import group_changes
-from runbook.changes.log import ChangeLog
+from runbook.changes.log import PAUSE_SECONDS, ChangeLog
 from runbook.etcd_files.objects.index import label
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.deployment_tools import find_tool

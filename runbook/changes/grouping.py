@@ -12,8 +12,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from runbook.changes.change import PAUSE_SECONDS, Change
+from runbook.changes.change import Change
 from runbook.changes.evidence import Evidence, Origin, ReadValue, Witness
+from runbook.changes.log import PAUSE_SECONDS
 from runbook.changes.releases import Releases, parse_record
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent

@@ -9,6 +9,9 @@ from runbook.members.recovery.history import LogEvent, LoggedWrites
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.fork import Fork
 
+PAUSE_SECONDS = 15
+"""A longer pause ends a change. The log's clock is the Leases, of which a node renews one in ten seconds."""
+
 
 @dataclass(frozen=True)
 class Restore:

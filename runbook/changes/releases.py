@@ -11,8 +11,9 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from runbook.changes.change import PAUSE_SECONDS, Change
+from runbook.changes.change import Change
 from runbook.changes.evidence import INSTANCE_LABEL, Evidence
+from runbook.changes.log import PAUSE_SECONDS
 from runbook.etcd_files.format.object_names import namespace_of
 from runbook.members.recovery.history import DELETION_VERBS, LogEvent
 from runbook.model.deployment_tools import HELM, find_tool

@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from runbook.base.errors import Refused
 from runbook.base.pasting import format_command
+from runbook.base.text import list_briefly
 from runbook.etcd_files.format.object_names import kind_of, parts_of
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
@@ -14,7 +15,7 @@ from runbook.etcd_files.objects.index import Index
 from runbook.etcd_files.objects.order import DEFINITIONS
 from runbook.model.object_name import ObjectName
 from runbook.undelete import note_ids
-from runbook.undelete.item import CLAIM, DEFINITION, NAMESPACE, VOLUME, ObjectId, id_of, list_briefly
+from runbook.undelete.item import CLAIM, DEFINITION, NAMESPACE, VOLUME, ObjectId, id_of
 from runbook.undelete.parcel import ParcelNote
 from runbook.undelete.selection import ReadObject
 

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from runbook.base.errors import Refused
 from runbook.base.pasting import format_command
+from runbook.base.text import list_briefly
 from runbook.etcd_files.format.object_names import kind_of, parts_of
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.decoding import Json
@@ -22,7 +23,7 @@ from runbook.etcd_files.objects.order import Wave, wave_of
 from runbook.model import deployment_tools
 from runbook.undelete import content, deletion_advice, erasure, helm, note_ids, roles, selection
 from runbook.undelete.helm import Record, RecordError, Release
-from runbook.undelete.item import id_of, list_briefly
+from runbook.undelete.item import id_of
 from runbook.undelete.kept_fields import describe_field
 from runbook.undelete.parcel import ParcelNote
 from runbook.undelete.reversal import Reversal, States, Versions

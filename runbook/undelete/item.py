@@ -8,7 +8,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from runbook.base.text import list_first_few as some_words
 from runbook.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 from runbook.etcd_files.objects.decoding import Json
 
@@ -235,8 +234,3 @@ def _without_empty(value: Any) -> Any:
         stripped = {name: _without_empty(inner) for name, inner in value.items()}
         return {name: inner for name, inner in stripped.items() if inner not in (None, "", {}, [])}
     return value
-
-
-def list_briefly(things: Iterable[object], limit: int = 12) -> str:
-    """Return the first of these for a message, and count the others."""
-    return some_words(list(dict.fromkeys(map(str, things))), limit)

@@ -8,11 +8,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from runbook.base.pasting import format_command
+from runbook.base.text import list_briefly
 from runbook.etcd_files.format.object_names import parts_of
 from runbook.etcd_files.objects.index import label
 from runbook.undelete import note_ids
 from runbook.undelete.content import KeptField
-from runbook.undelete.item import list_briefly
 from runbook.undelete.merging import ABSENT, format_path
 from runbook.undelete.parcel import ParcelNote, compact_json
 

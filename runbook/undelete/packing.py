@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from runbook.base.errors import Refused
+from runbook.base.text import list_briefly
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of, parts_of
 from runbook.etcd_files.objects import cleaning, controlled
 from runbook.etcd_files.objects.cleaning import field_at
@@ -34,7 +35,6 @@ from runbook.undelete.item import (
     digests,
     id_of,
     last_applied,
-    list_briefly,
 )
 from runbook.undelete.parcel import ObjectForm, Packer, ParcelNote
 from runbook.undelete.roles import UNREADABLE

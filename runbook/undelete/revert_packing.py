@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.base.text import listed
+from runbook.base.text import list_briefly, listed
 from runbook.cluster import add_ons
 from runbook.comparison.changes import Changes
 from runbook.comparison.hazards import CRON_JOBS
@@ -21,14 +21,7 @@ from runbook.undelete.deletion import capture
 from runbook.undelete.deletion_advice import describe_new_objects
 from runbook.undelete.helm import release_of_record
 from runbook.undelete.helm_revert import revert_releases
-from runbook.undelete.item import (
-    CONFLICT,
-    UPDATE,
-    ParcelItem,
-    digests,
-    id_of,
-    list_briefly,
-)
+from runbook.undelete.item import CONFLICT, UPDATE, ParcelItem, digests, id_of
 from runbook.undelete.kept_fields import describe_kept_fields
 from runbook.undelete.merging import format_path
 from runbook.undelete.mistaken_revisions import MistakenRevisions

@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from runbook.base.text import list_briefly
 from runbook.etcd_files.objects.decoding import Json
 from runbook.model.step import Target
 from runbook.undelete import cluster_objects, managers
@@ -19,7 +20,6 @@ from runbook.undelete.item import (
     controller_of,
     digests,
     id_of,
-    list_briefly,
 )
 from runbook.undelete.packing import clean
 

@@ -6,12 +6,13 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 
+from runbook.base.text import list_briefly
 from runbook.base.untrusted import ParseError
 from runbook.etcd_files.objects.controlled import is_made_by
 from runbook.undelete import deletion_advice
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.erasure import RETAIN, is_erasing
-from runbook.undelete.item import LEASE, NAMESPACE, SERVICE, SERVICE_ACCOUNT, VOLUME, ObjectId, list_briefly
+from runbook.undelete.item import LEASE, NAMESPACE, SERVICE, SERVICE_ACCOUNT, VOLUME, ObjectId
 from runbook.undelete.managers import is_edited_by_others
 from runbook.undelete.parcel import compact_json
 from runbook.undelete.volumes import POLICY

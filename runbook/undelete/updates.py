@@ -9,12 +9,13 @@ from enum import Enum, auto
 from functools import cached_property
 from typing import NamedTuple
 
+from runbook.base.text import list_briefly
 from runbook.base.untrusted import ParseError
 from runbook.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.undelete import helm, managers
 from runbook.undelete.content import Reverted, overlay_change, revert_fields
-from runbook.undelete.item import ObjectId, id_of, last_applied, list_briefly, with_last_applied
+from runbook.undelete.item import ObjectId, id_of, last_applied, with_last_applied
 from runbook.undelete.parcel import INSIDE, NEXT_PAGE, PUT_BACK, REVERT, ObjectForm, compact_json
 
 

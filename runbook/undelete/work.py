@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from runbook.base.pasting import format_command
+from runbook.base.text import list_briefly
 from runbook.etcd_files.objects.controlled import has_ended
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.order import Wave
@@ -24,7 +25,6 @@ from runbook.undelete.item import (
     ParcelItem,
     controller_of,
     kind_with_group,
-    list_briefly,
 )
 from runbook.undelete.parcel import ObjectForm, compact_json
 from runbook.undelete.volumes import VolumeFate

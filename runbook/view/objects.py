@@ -7,12 +7,11 @@ import textwrap
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict
 
-from runbook.base.text import as_json, columns, listed, printable, visible
+from runbook.base.text import as_json, columns, list_briefly, listed, printable, visible
 from runbook.etcd_files.objects import controlled
 from runbook.etcd_files.objects.comparison import VERBS, DatabaseComparison, ObjectChange
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.extraction import ExtractionNotes
-from runbook.undelete.item import list_briefly
 from runbook.view.line_diff import format_line_diff
 from runbook.view.object_yaml import format_yaml
 

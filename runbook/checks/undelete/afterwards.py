@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from itertools import islice
 
 from runbook.base.pasting import format_command
-from runbook.base.text import plural
+from runbook.base.text import list_briefly, plural
 from runbook.base.untrusted import ParseError
 from runbook.checks.surveyed import (
     ExaminingCheck,
@@ -23,7 +23,7 @@ from runbook.model.transport import Hosts
 from runbook.undelete import cluster_objects, roles, source_comparison, volumes, webhooks, workloads
 from runbook.undelete.cluster_objects import ClusterObjects, LiveObject
 from runbook.undelete.deletion_advice import READ_THE_OLD_OBJECT, format_deletion
-from runbook.undelete.item import ParcelItem, count_outdated, list_briefly
+from runbook.undelete.item import ParcelItem, count_outdated
 from runbook.undelete.scopes import Purpose
 
 CHECK_AND_RESUME = "check the API server, then type `runbook resume`"

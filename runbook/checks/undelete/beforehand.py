@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.pasting import format_command
-from runbook.base.text import plural
+from runbook.base.text import list_briefly, plural
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.checks.surveyed import (
     ExaminingCheck,
@@ -28,17 +28,7 @@ from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.undelete import cluster_objects, note_ids, parcel, source_comparison, volumes, webhooks, work
 from runbook.undelete.cluster_objects import ClusterObjects
 from runbook.undelete.deletion_advice import READ_THE_OLD_OBJECT
-from runbook.undelete.item import (
-    JOB,
-    NAMESPACE,
-    POD,
-    SERVICE,
-    SERVICE_ACCOUNT,
-    ObjectId,
-    ParcelItem,
-    addresses_of,
-    list_briefly,
-)
+from runbook.undelete.item import JOB, NAMESPACE, POD, SERVICE, SERVICE_ACCOUNT, ObjectId, ParcelItem, addresses_of
 from runbook.undelete.scopes import WEBHOOKS
 from runbook.undelete.volumes import VolumeFate
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
-from runbook.base.text import plural
+from runbook.base.text import list_briefly, plural
 from runbook.base.untrusted import ParseError
 from runbook.checks.surveyed import ExaminingCheck, Surveyed
 from runbook.checks.undelete.afterwards import CHECK_AND_RESUME, with_names
@@ -33,7 +33,7 @@ from runbook.undelete import (
 from runbook.undelete.cluster_objects import ClusterObjects
 from runbook.undelete.content import content_digest
 from runbook.undelete.deletion_advice import advise_on_refused
-from runbook.undelete.item import CONFLICT, ObjectId, ParcelItem, id_of, list_briefly
+from runbook.undelete.item import CONFLICT, ObjectId, ParcelItem, id_of
 from runbook.undelete.merging import format_path
 from runbook.undelete.rehearsal import Rehearsal
 from runbook.undelete.scopes import Purpose

@@ -7,7 +7,7 @@ import time
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from runbook.base.pasting import format_command
-from runbook.base.text import printable, utc
+from runbook.base.text import list_briefly, printable, utc
 from runbook.base.untrusted import ParseError
 from runbook.checks.undelete.afterwards import Undeleted
 from runbook.checks.undelete.beforehand import EXISTING
@@ -19,7 +19,6 @@ from runbook.model.step import RunInputs
 from runbook.model.transport import Hosts
 from runbook.runs.run_history import RunHistory
 from runbook.undelete import cluster_objects, note_ids, source_comparison, volumes
-from runbook.undelete.item import list_briefly
 from runbook.undelete.kept_copy import RECENT_SUFFIX, KeptCopy
 from runbook.undelete.scopes import Purpose
 from runbook.view.report.aftercare import UNDELETE_ENDED

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from runbook.base.errors import NotFound, Refused
 from runbook.base.pasting import format_command
 from runbook.base.state_directory import DELETIONS_DAYS
-from runbook.base.text import plural, utc
+from runbook.base.text import list_briefly, plural, utc
 from runbook.etcd_files.objects.cleaning import field_at
 from runbook.etcd_files.objects.index import WantedKeys, label
 from runbook.etcd_files.objects.lookup import resolve_names
@@ -27,7 +27,7 @@ from runbook.sources.selection import describe_age
 from runbook.undelete import choice, cluster_objects, note_ids, parcel, recent, roles, selection, volumes
 from runbook.undelete.choice import DeletionCandidate
 from runbook.undelete.deletion import Deletion
-from runbook.undelete.item import POD, ParcelItem, controller_of, digest, id_of, list_briefly
+from runbook.undelete.item import POD, ParcelItem, controller_of, digest, id_of
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.packing import ParcelBuilder
 from runbook.undelete.parcel import ParcelNote

@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 
 from runbook.base import typed_command
 from runbook.base.errors import NextStep, NoSuchState, Refused, RepeatCommand, UsageError
-from runbook.base.text import listed, utc
+from runbook.base.text import list_briefly, listed, utc
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import KUBE_SYSTEM
 from runbook.comparison.hazards import grants_access
@@ -29,7 +29,7 @@ from runbook.undelete import cluster_objects, managers, migrations, note_ids, pa
 from runbook.undelete.change_states import describe_unattributed_changes, read_change
 from runbook.undelete.deletion_advice import describe_new_objects
 from runbook.undelete.history import DeletionHistory
-from runbook.undelete.item import id_of, list_briefly
+from runbook.undelete.item import id_of
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.lost_work import find_lineage
 from runbook.undelete.parcel import ParcelNote

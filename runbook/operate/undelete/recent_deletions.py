@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from runbook.base.errors import NextStep, NotFound, Refused
-from runbook.base.text import printable, utc
+from runbook.base.text import list_briefly, printable, utc
 from runbook.etcd_files.format.object_names import parts_of
 from runbook.etcd_files.objects.index import label
 from runbook.model import command_lines
@@ -15,7 +15,6 @@ from runbook.operate.undelete.deletion_sources import DeletionSources
 from runbook.undelete import recent
 from runbook.undelete.choice import DeletionCandidate
 from runbook.undelete.deletion import Deletion
-from runbook.undelete.item import list_briefly
 from runbook.undelete.kept_copy import RECENT_SUFFIX, KeptCopy
 from runbook.undelete.parcel import ParcelNote
 

@@ -11,7 +11,7 @@ from datetime import datetime
 from typing import NamedTuple
 
 from runbook.base.text import listed
-from runbook.changes.change import PAUSE_SECONDS
+from runbook.changes.log import PAUSE_SECONDS
 from runbook.cluster.identity import KUBEADM_CONFIG
 from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.hosts.upload import SourceError

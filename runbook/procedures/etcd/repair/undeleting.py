@@ -9,6 +9,7 @@ from hashlib import sha256
 from itertools import chain
 from typing import ClassVar
 
+from runbook.base.text import list_briefly
 from runbook.base.untrusted import ParseError
 from runbook.cluster.commands import path_in_run_dir, script
 from runbook.model.plan import Plan
@@ -19,7 +20,6 @@ from runbook.model.step import Action, Command, Effect, Phase, Probe, Result, St
 from runbook.procedures.etcd.repair.base import RepairGroup, RepairStep
 from runbook.undelete import cluster_objects, managers, parcel, undoing, updates, volumes, work, workloads
 from runbook.undelete.cluster_objects import ClusterObjects
-from runbook.undelete.item import list_briefly
 from runbook.undelete.note_ids import LEFT_ALONE_FILE
 from runbook.undelete.scopes import Purpose
 from runbook.undelete.updates import Update
