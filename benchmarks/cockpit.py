@@ -14,8 +14,8 @@ import pytest
 
 from runbook.base.text import columns
 from runbook.cli.main import cli
-from runbook.model.finding import Finding, Rank, Severity
-from runbook.model.trouble import HostFailureCause
+from runbook.plan.finding import Finding, Rank, Severity
+from runbook.plan.trouble import HostFailureCause
 from tests.support.driver.fake import FakeDriver
 
 ROOT = Path(__file__).resolve().parents[1]

@@ -20,12 +20,12 @@ from benchmarks.tampering import Signed
 from runbook.base import sshsig
 from runbook.drill.evidence.signatures import NAMESPACE
 from runbook.drill.sandbox import RUNBOOK
-from runbook.etcd_files.format import content
 from runbook.lab.guest.etcdkv import Etcd
 from runbook.lab.guest.jsonhttp import Client
-from runbook.model.plan import StoreLocation
-from runbook.stores.registry import open_store
-from runbook.stores.upload import SnapshotMetadata, upload_snapshot
+from runbook.plan.plan import StoreLocation
+from runbook.snapshots.etcd_files.format import content
+from runbook.snapshots.stores.registry import open_store
+from runbook.snapshots.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.integration.stores.conftest import access
 from tests.integration.stores.servers import Server, running
 from tests.support.drills import source

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from runbook.members.followed import restoring
+from runbook.snapshots.members.followed import restoring
 from tests.support.driver.lab import LabDriver
 from tests.support.memory_store import MemoryStore
 from tests.support.mock_store import MockStore, Request, StoreAnswer, running_mock_store

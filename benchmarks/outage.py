@@ -36,11 +36,11 @@ sys.path.insert(0, str(ROOT))  # as a script it knows only its own directory
 
 from benchmarks import shares, traced  # noqa: E402
 from runbook.engine.probing import POLL_INTERVAL  # noqa: E402
+from runbook.engine.runs.journal import read as read_journal  # noqa: E402
 from runbook.lab import Lab  # noqa: E402
-from runbook.model.step import Effect, Phase  # noqa: E402
-from runbook.procedures.etcd.procedure import PROCEDURE  # noqa: E402
-from runbook.procedures.replay import replay  # noqa: E402
-from runbook.runs.journal import read as read_journal  # noqa: E402
+from runbook.operate.replay import replay  # noqa: E402
+from runbook.plan.step import Effect, Phase  # noqa: E402
+from runbook.restore.procedure import PROCEDURE  # noqa: E402
 
 NAME = "bench-outage"
 SMALL, LARGE = 2, 500

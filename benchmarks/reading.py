@@ -27,9 +27,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from runbook.etcd_files.format.content import Content
 from runbook.lab import toolchain
 from runbook.lab.guest.etcdkv import b64
+from runbook.snapshots.etcd_files.format.content import Content
 from tests.support.snapshot_file import kind_of
 
 OBJECTS = 300_000

@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from benchmarks.traced import Call
-from runbook.runs.journal import Line
+from runbook.engine.runs.journal import Line
 
 STARTING, ENDING = "(starting)", "(ending)"
 

@@ -31,7 +31,7 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.lab.errors import MissingProgram
-from runbook.model.plan import StoreLocation
+from runbook.plan.plan import StoreLocation
 from tests.integration.stores import building
 from tests.integration.stores.servers import BUCKET, running
 
@@ -68,7 +68,7 @@ def fetched(path: Path, lab: str) -> Iterator[bytes]:
     from runbook.hosts.address import Address
     from runbook.hosts.connection import Link
     from runbook.hosts.upload import NodeFile
-    from runbook.model.plan import Ssh
+    from runbook.plan.plan import Ssh
 
     there = Lab(lab)
     ssh = Ssh(identity_file=there.identity, known_hosts_file=there.known_hosts)
@@ -80,8 +80,8 @@ def fetched(path: Path, lab: str) -> Iterator[bytes]:
 
 def ours(path: Path, url: str, endpoint: str, key: str, name: str, lab: str = "") -> None:
     """In a process of its own, which says what memory it took."""
-    from runbook.stores.buckets import ObjectStorage
-    from runbook.stores.sealing import SealedStream
+    from runbook.snapshots.stores.buckets import ObjectStorage
+    from runbook.snapshots.stores.sealing import SealedStream
 
     sealed = SealedStream(fetched(path, lab) if lab else pieces(path), [key])
     ObjectStorage(StoreLocation(url, endpoint=endpoint)).write(name, sealed)

@@ -9,7 +9,7 @@ import tempfile
 from pathlib import Path
 
 from runbook.lab import Lab
-from runbook.view.progress import waiting
+from runbook.operate.view.progress import waiting
 from tests.support.driver.lab import LabDriver
 from tests.support.terminal_run import QUESTION, typed_run
 

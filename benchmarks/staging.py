@@ -19,9 +19,9 @@ from pathlib import Path
 
 from runbook.hosts.parallel import connect
 from runbook.lab import Lab
-from runbook.model.plan import Node, RestorePlan, Snapshot, Ssh
-from runbook.model.step import Action, Command, Result, RunInputs, Target, Upload
-from runbook.model.transport import Claim
+from runbook.plan.plan import Node, RestorePlan, Snapshot, Ssh
+from runbook.plan.step import Action, Command, Result, RunInputs, Target, Upload
+from runbook.plan.transport import Claim
 
 ROUNDS = 4
 GOAL = 0.8

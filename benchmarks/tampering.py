@@ -13,8 +13,8 @@ from runbook.drill.evidence import archive, signatures
 from runbook.drill.evidence.audit import AuditPolicy, audit
 from runbook.drill.evidence.statement import build_statement
 from runbook.drill.record import DrillRecord
-from runbook.model.drill_plan import Drill
-from runbook.model.plan import StoreLocation
+from runbook.plan.drill_plan import Drill
+from runbook.plan.plan import StoreLocation
 
 
 class Signed:

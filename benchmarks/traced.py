@@ -18,7 +18,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
-from runbook.model.step import Action, Command, Result, Upload
+from runbook.plan.step import Action, Command, Result, Upload
 
 THEIRS = ("etcdctl", "etcdutl", "kubectl", "crictl", "systemctl")
 """Programs that wait for etcd, for the kubelet and what it runs, or for the disk on their behalf."""
@@ -48,7 +48,7 @@ def trace(calls: list[Call]) -> None:
     from runbook.base.clock import RealClock
     from runbook.engine import executor, probing
     from runbook.hosts.parallel import SshHosts
-    from runbook.model.states import YES
+    from runbook.plan.states import YES
 
     def watched(kind: str, real: Callable[..., Any], hosts: Callable[[tuple[Any, ...], Any], Any]) -> Any:
         def call(self: object, *args: Any) -> Any:

@@ -10,8 +10,8 @@ import resource
 import sys
 import time
 
-from runbook.etcd_files.wal.reader import WalReader
-from runbook.etcd_files.wal.records import RaftEntry
+from runbook.snapshots.etcd_files.wal.reader import WalReader
+from runbook.snapshots.etcd_files.wal.records import RaftEntry
 from tests.support.members import cluster
 
 

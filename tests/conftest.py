@@ -17,7 +17,7 @@ from hypothesis import settings
 
 from runbook.base import invocation, terminal
 from runbook.hosts import this_machine
-from runbook.sources.opening import held_copy
+from runbook.snapshots.sources.opening import held_copy
 
 pytest_plugins = ["tests.support.targets", "tools.long.plugin", "tests.support.kubeconfigs"]
 pytest.register_assert_rewrite("tests.support")

@@ -9,9 +9,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from runbook.engine.lifecycle import RUN_TRANSITIONS, STEP_TRANSITIONS, Transition
-from runbook.model.run_status import Trigger
-from runbook.procedures import registry
-from runbook.procedures.etcd.steps.protect import with_edit_steps
+from runbook.operate import registry
+from runbook.plan.run_status import Trigger
+from runbook.restore.steps.protect import with_edit_steps
 from tools import command_reference, event_reference, id_reference, man_page, plan_reference
 
 

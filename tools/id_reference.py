@@ -12,17 +12,17 @@ from typing import Any
 import runbook
 from runbook.base.errors import Halted, NotFound, Refused, RunbookError, TerminalClosed, UsageError
 from runbook.base.references import references as errors
-from runbook.model import trouble, webhook
-from runbook.model.check import UNVERIFIED_RESULT, Check
-from runbook.model.check_ids import LOCAL_FILES
-from runbook.model.finding import Severity, reference_of_check
+from runbook.control_plane.facts.cause import Cause, Layer
+from runbook.control_plane.facts.subjects import catalogue
+from runbook.control_plane.supervisors.kubeadm.reverting import rules as reverting
+from runbook.engine.runs.journal import JournalDamaged
 from runbook.operate.adopt.journal_choice import HostsContradict
-from runbook.runs.approved_plan import PlanMissing
-from runbook.runs.journal import JournalDamaged
-from runbook.sources.foreign.unpacking import BadArchive, NoSnapshot
-from runbook.supervisors.kubeadm.reverting import rules as reverting
-from runbook.survey.cause import Cause, Layer
-from runbook.survey.subjects import catalogue
+from runbook.operate.approved_plan import PlanMissing
+from runbook.plan import trouble, webhook
+from runbook.plan.check import UNVERIFIED_RESULT, Check
+from runbook.plan.check_ids import LOCAL_FILES
+from runbook.plan.finding import Severity, reference_of_check
+from runbook.snapshots.sources.foreign.unpacking import BadArchive, NoSnapshot
 from runbook.triage.decision import WAYS
 from tests.support.check_lists import all_checks
 from tools.markdown import format_codes, format_table

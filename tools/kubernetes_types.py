@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from runbook.etcd_files.objects.decoding import LEAVES, TABLE
+from runbook.snapshots.etcd_files.objects.decoding import LEAVES, TABLE
 
 VERSIONS = ("v0.22.17", "v0.25.16", "v0.28.15", "v0.31.4", "v0.34.4", "v0.37.4")
 """Oldest first. The older ones add removed kinds and fields: a beta version lives for at least three releases."""

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from runbook.planfile.schema import KINDS, resolve_ref, schema
-from runbook.planfile.value_formats import FORMATS
+from runbook.plan.file.schema import KINDS, resolve_ref, schema
+from runbook.plan.file.value_formats import FORMATS
 from tools.markdown import format_codes, format_table
 
 HEAD = """\

@@ -15,7 +15,7 @@ from benchmarks.commands.objects import encode, make_objects
 from benchmarks.commands.rows import RELEASE, Bench, Goal, Row, Trial
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
-from runbook.members.recovery.moment import rfc3339
+from runbook.snapshots.members.recovery.moment import rfc3339
 from tests.support.driver.lab import LabDriver
 
 WRITERS = 8

@@ -13,7 +13,7 @@ import uuid
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from runbook.etcd_files.objects.decoding import PROTOBUF, load_table
+from runbook.snapshots.etcd_files.objects.decoding import PROTOBUF, load_table
 from tests.support.snapshot_file import text, varint
 
 Json = dict[str, Any]

@@ -16,7 +16,7 @@ from benchmarks.commands.costs import Cost, Shell
 from benchmarks.commands.rows import OURS, Bench, Goal, Row, Trial
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
-from runbook.procedures.replay import replay
+from runbook.operate.replay import replay
 from tests.support.driver.lab import LabDriver
 from tests.support.protection import build_object, store_objects
 

@@ -13,7 +13,7 @@ from benchmarks.commands.costs import Cost, Shell
 from benchmarks.commands.rows import OURS, Bench, Goal, Row, Trial
 from benchmarks.commands.snapshots import write_cluster
 from benchmarks.commands.storing import write_plan
-from runbook.runs.signing import INTEGRITY_FIELDS, PUBLIC_KEY_FIELD
+from runbook.engine.runs.signing import INTEGRITY_FIELDS, PUBLIC_KEY_FIELD
 from tests.integration.compat.releases import LAST
 from tests.support.journal_chain import append_chained, make_key
 

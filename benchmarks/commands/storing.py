@@ -15,7 +15,7 @@ from benchmarks.commands.costs import Cost, Shell
 from benchmarks.commands.rows import OURS, RELEASE, Bench, Goal, Row, Trial
 from benchmarks.commands.snapshots import write_cluster
 from runbook.drill.programs import find_etcd
-from runbook.stores.sidecar import SUFFIX
+from runbook.snapshots.stores.sidecar import SUFFIX
 from tests.support.memory_store import MemoryStore
 from tests.support.store import IDENTITY, PUBLIC
 

@@ -19,19 +19,19 @@ from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, choose_identity_file
 from runbook.base.errors import NextStep, Refused, RepeatCommand, UsageError
 from runbook.base.pasting import format_command
 from runbook.base.redaction.typed import mask_input
-from runbook.etcd_files.format.trailer import NotASnapshot
-from runbook.model.backup_plan import Backup
-from runbook.model.plan import Node, Plan, RestorePlan, StoreLocation
-from runbook.model.snapshot_url import store_command
-from runbook.planfile import load as planfile
-from runbook.planfile.locations import check_store_url
-from runbook.planfile.misplaced import refuse_restore_plan
-from runbook.planfile.schema import BACKUP, RESTORE
-from runbook.planfile.sources import route_through_store
-from runbook.sources.signatures import Unsigned
-from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.registry import open_store
-from runbook.stores.sealing import Locked, Unsealable
+from runbook.plan.backup_plan import Backup
+from runbook.plan.file import load as planfile
+from runbook.plan.file.locations import check_store_url
+from runbook.plan.file.misplaced import refuse_restore_plan
+from runbook.plan.file.schema import BACKUP, RESTORE
+from runbook.plan.file.sources import route_through_store
+from runbook.plan.plan import Node, Plan, RestorePlan, StoreLocation
+from runbook.plan.snapshot_url import store_command
+from runbook.snapshots.etcd_files.format.trailer import NotASnapshot
+from runbook.snapshots.sources.signatures import Unsigned
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.stores.registry import open_store
+from runbook.snapshots.stores.sealing import Locked, Unsealable
 
 Tell = Callable[[str], None]
 

@@ -10,14 +10,14 @@ from functools import reduce
 from runbook.backup import kubeadm_settings
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
-from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.control_plane.supervisors.kubeadm import capture, comparison, control_plane, needs
 from runbook.hosts.parallel import connect
-from runbook.model.backup_plan import Backup
-from runbook.model.bundle import Bundle
-from runbook.model.sequels import ask_with_sequels
-from runbook.model.step import Result, Target
-from runbook.model.transport import READ_ONLY_CLAIM
-from runbook.supervisors.kubeadm import capture, comparison, control_plane, needs
+from runbook.hosts.programs.host_config import ETCD_PREFIX
+from runbook.plan.backup_plan import Backup
+from runbook.plan.bundle import Bundle
+from runbook.plan.sequels import ask_with_sequels
+from runbook.plan.step import Result, Target
+from runbook.plan.transport import READ_ONLY_CLAIM
 
 
 @dataclass(frozen=True)

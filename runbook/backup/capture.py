@@ -17,17 +17,17 @@ from runbook.base.shell import load
 from runbook.base.text import duration
 from runbook.base.untrusted import parse_digits
 from runbook.base.waits import WAITS
-from runbook.cluster.tools import planned_program
 from runbook.hosts import remote_script, throughput
 from runbook.hosts.connection import Link
 from runbook.hosts.login_errors import Unreachable
+from runbook.hosts.programs.tools import planned_program
 from runbook.hosts.remote_command import MAX_SILENCE, new_nonce, no_shell_result
 from runbook.hosts.session import ExitedEarly, Frame, HostLost, Session
 from runbook.hosts.upload import SourceError
-from runbook.model.step import Target
-from runbook.model.time_limit import TimeLimit, describe_timeout
-from runbook.stores.copying import progress, wire
-from runbook.stores.copying.host_files import LARGE_FILE_BYTES
+from runbook.plan.step import Target
+from runbook.plan.time_limit import TimeLimit, describe_timeout
+from runbook.snapshots.stores.copying import progress, wire
+from runbook.snapshots.stores.copying.host_files import LARGE_FILE_BYTES
 
 RESERVED_BYTES = 256 << 20
 """Bytes that must stay free on the host, where etcd usually uses the same disk."""

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.cluster import clients, divergence, key_listing
-from runbook.cluster.divergence import RevisionPoint
-from runbook.cluster.etcd import EndpointStatus, answering_endpoints
-from runbook.cluster.identity import setup_of
-from runbook.cluster.member_questions import status_question
 from runbook.hosts.commands import read_only_script
-from runbook.members.recovery import dissent
-from runbook.members.recovery.dissent import Holdings, Version
-from runbook.model.step import Command, Result, Target
-from runbook.model.transport import Hosts
-from runbook.sources.copies.copy import Copy, CopyKind
-from runbook.sources.copies.lineage import spans_a_bump
-from runbook.sources.copies.ranking import rank
+from runbook.hosts.programs import clients, divergence, key_listing
+from runbook.hosts.programs.divergence import RevisionPoint
+from runbook.hosts.programs.etcd import EndpointStatus, answering_endpoints
+from runbook.hosts.programs.identity import setup_of
+from runbook.hosts.programs.member_questions import status_question
+from runbook.plan.step import Command, Result, Target
+from runbook.plan.transport import Hosts
+from runbook.snapshots.members.recovery import dissent
+from runbook.snapshots.members.recovery.dissent import Holdings, Version
+from runbook.snapshots.sources.copies.copy import Copy, CopyKind
+from runbook.snapshots.sources.copies.lineage import spans_a_bump
+from runbook.snapshots.sources.copies.ranking import rank
 
 LISTING_TIMEOUT = 120
 """Maximum seconds for listing a host's objects."""

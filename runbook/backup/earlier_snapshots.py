@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from runbook.backup.plain_snapshots import Destination
 from runbook.backup.suspicion import Baseline
 from runbook.base.errors import NextStep, Refused
-from runbook.model.snapshot_url import store_command
-from runbook.stores.base import UNLISTABLE, CutShort, StoreTrouble
-from runbook.stores.catalogue import Catalogue
-from runbook.stores.sidecar import Sidecar
+from runbook.plan.snapshot_url import store_command
+from runbook.snapshots.stores.base import UNLISTABLE, CutShort, StoreTrouble
+from runbook.snapshots.stores.catalogue import Catalogue
+from runbook.snapshots.stores.sidecar import Sidecar
 
 
 @dataclass(frozen=True)

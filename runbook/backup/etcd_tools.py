@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.base.errors import Refused, RepeatCommand
-from runbook.cluster.tools import ETCD_TOOLS, tools_in_directory
-from runbook.model.plan import Plan
+from runbook.hosts.programs.tools import ETCD_TOOLS, tools_in_directory
+from runbook.plan.plan import Plan
 
 
 @dataclass(frozen=True)

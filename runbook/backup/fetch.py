@@ -15,11 +15,11 @@ from runbook.base.errors import NextStep, UsageError
 from runbook.base.files import flush_to_disk, sync_name
 from runbook.base.pasting import format_command
 from runbook.base.text import size
-from runbook.model.snapshot_url import PACKED_SUFFIXES
-from runbook.sources.download import backup_of
-from runbook.sources.opening.flaws import Use
-from runbook.sources.opening.held_copy import HeldCopy
-from runbook.sources.opening.opener import Download, open_snapshot
+from runbook.plan.snapshot_url import PACKED_SUFFIXES
+from runbook.snapshots.sources.download import backup_of
+from runbook.snapshots.sources.opening.flaws import Use
+from runbook.snapshots.sources.opening.held_copy import HeldCopy
+from runbook.snapshots.sources.opening.opener import Download, open_snapshot
 
 
 def fetch(source: SnapshotRequest, into: Path | None, tell: Tell) -> tuple[Path, VerifiedSnapshot]:

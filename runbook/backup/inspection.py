@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 
 from runbook.base import scratch
 from runbook.base.errors import Refused
-from runbook.sources.opening.flaws import EMPTY_CLUSTER, NO_OBJECTS, Flaw, Flawed, Use
-from runbook.sources.opening.opener import open_snapshot
+from runbook.snapshots.sources.opening.flaws import EMPTY_CLUSTER, NO_OBJECTS, Flaw, Flawed, Use
+from runbook.snapshots.sources.opening.opener import open_snapshot
 
 
 class Inspection:

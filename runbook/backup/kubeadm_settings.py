@@ -8,10 +8,10 @@ from dataclasses import replace
 
 from runbook.base import untrusted
 from runbook.base.errors import Refused
-from runbook.cluster import clients
-from runbook.etcd_files.objects.decoding import decode
-from runbook.model.bundle import Bundle
-from runbook.model.step import Command, Result, Target
+from runbook.hosts.programs import clients
+from runbook.plan.bundle import Bundle
+from runbook.plan.step import Command, Result, Target
+from runbook.snapshots.etcd_files.objects.decoding import decode
 
 
 def questions(target: Target, prefix: str) -> list[Command]:

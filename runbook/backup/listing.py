@@ -13,19 +13,19 @@ from runbook.backup.recovery_window import RecoveryWindow, find_own_window
 from runbook.base.errors import RepeatCommand
 from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, plural, rough_age, size
-from runbook.members.choice_warnings import warning_about_newer_suspects
-from runbook.model.cron import longest_gap
-from runbook.model.fork import Forks
-from runbook.sources.copies.given_up import warn_of_unused_records
-from runbook.sources.copies.in_store import StoreFiles
-from runbook.sources.foreign import names
-from runbook.sources.foreign.belonging import WantedCluster
-from runbook.sources.opening.stored import Backup
-from runbook.sources.selection import judge_by_forks, read_forks, read_past_given_up
-from runbook.stores import catalogue
-from runbook.stores.base import Store
-from runbook.stores.cluster_names import all_names_of
-from runbook.stores.sidecar import Sidecar
+from runbook.plan.cron import longest_gap
+from runbook.plan.fork import Forks
+from runbook.snapshots.members.choice_warnings import warning_about_newer_suspects
+from runbook.snapshots.sources.copies.given_up import warn_of_unused_records
+from runbook.snapshots.sources.copies.in_store import StoreFiles
+from runbook.snapshots.sources.foreign import names
+from runbook.snapshots.sources.foreign.belonging import WantedCluster
+from runbook.snapshots.sources.opening.stored import Backup
+from runbook.snapshots.sources.selection import judge_by_forks, read_forks, read_past_given_up
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.base import Store
+from runbook.snapshots.stores.cluster_names import all_names_of
+from runbook.snapshots.stores.sidecar import Sidecar
 
 FindLastDrill = Callable[[Store, Collection[str]], window_rows.LastDrill | None]
 _DEFAULT_COLUMNS = 80

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from runbook.base.text import utc
-from runbook.model.backup_plan import Backup
-from runbook.model.durations import format_duration
-from runbook.stores.catalogue import Catalogue, CatalogueItem
+from runbook.plan.backup_plan import Backup
+from runbook.plan.durations import format_duration
+from runbook.snapshots.stores.catalogue import Catalogue, CatalogueItem
 
 MAX_CLOCK_LEAD = timedelta(minutes=30)
 """How far this machine's clock is believed beyond the hosts' or the store's: a whole backup may lie between."""

@@ -18,26 +18,26 @@ from runbook.backup.etcd_tools import upload_names
 from runbook.backup.unfinished_run import Ask, lock_question, locked_error, parse_holder, require_no_outage
 from runbook.base import untrusted
 from runbook.base.errors import HostLocked, Refused, RepeatCommand
-from runbook.checks.preflight import client_access, etcd_tools, workspace
-from runbook.cluster import etcd, kubeadm_certificates, open_database, tools
-from runbook.cluster.etcd import EndpointStatus
-from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig
-from runbook.cluster.member_questions import member_list_question, status_question
+from runbook.control_plane.facts.causes.certificates import EXPIRED, EXPIRES_SOON
+from runbook.control_plane.facts.certificate_flaws import find_flaws
+from runbook.control_plane.facts.collectors import certificates
+from runbook.control_plane.facts.records.certificates import ETCD_CA, ETCD_CLIENT, Credential
+from runbook.control_plane.facts.records.member import MemberState
+from runbook.control_plane.facts.requests import parse_member_state, parse_roster
+from runbook.control_plane.supervisors.registry import supervisor
 from runbook.hosts.commands import read_only_script, runtime_command, ssh_command
-from runbook.model.backup_plan import Backup
-from runbook.model.host_lock import LockHolder
-from runbook.model.plan import Node
-from runbook.model.repairs import CORRUPT
-from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.timeouts import with_longer_timeout
-from runbook.model.transport import Hosts
-from runbook.supervisors.registry import supervisor
-from runbook.survey.causes.certificates import EXPIRED, EXPIRES_SOON
-from runbook.survey.certificate_flaws import find_flaws
-from runbook.survey.collectors import certificates
-from runbook.survey.facts.certificates import ETCD_CA, ETCD_CLIENT, Credential
-from runbook.survey.facts.member import MemberState
-from runbook.survey.requests import parse_member_state, parse_roster
+from runbook.hosts.programs import etcd, kubeadm_certificates, open_database, tools
+from runbook.hosts.programs.etcd import EndpointStatus
+from runbook.hosts.programs.host_config import ETCD_PREFIX, ApiServerConfig
+from runbook.hosts.programs.member_questions import member_list_question, status_question
+from runbook.plan.backup_plan import Backup
+from runbook.plan.host_lock import LockHolder
+from runbook.plan.plan import Node
+from runbook.plan.repairs import CORRUPT
+from runbook.plan.step import Command, Result, RunInputs, Target
+from runbook.plan.timeouts import with_longer_timeout
+from runbook.plan.transport import Hosts
+from runbook.restore.checks.preflight import client_access, etcd_tools, workspace
 
 MAX_CLOCK_SKEW = 60.0
 """Seconds by which a host's clock may differ from this machine's without a warning; the login counts too."""

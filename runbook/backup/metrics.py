@@ -9,10 +9,10 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
-from runbook.cluster.identity import count_lasting
-from runbook.model.backup_plan import Backup
-from runbook.stores.sidecar import Sidecar
-from runbook.view.textfile import Textfile
+from runbook.hosts.programs.identity import count_lasting
+from runbook.operate.view.textfile import Textfile
+from runbook.plan.backup_plan import Backup
+from runbook.snapshots.stores.sidecar import Sidecar
 
 PREFIX = "runbook_snapshot_"
 _SUCCESS = "last_success_timestamp_seconds"

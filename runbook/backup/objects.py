@@ -11,19 +11,19 @@ from runbook.backup import verify
 from runbook.backup.arguments import SnapshotRequest, Tell
 from runbook.base import scratch
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.trailer import NotASnapshot
-from runbook.etcd_files.objects.encryption import EncryptionKey
-from runbook.etcd_files.objects.index import Index, WantedKeys
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.disks import open_host_disks
-from runbook.members.recovery.rebuild import open_database
-from runbook.members.remote_reader import Unreadable
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs, Target
-from runbook.planfile import load as planfile
-from runbook.sources.opening.flaws import Use
+from runbook.plan.file import load as planfile
+from runbook.plan.plan import Plan
+from runbook.plan.step import RunInputs, Target
+from runbook.snapshots.etcd_files.format.bolt import NotBolt
+from runbook.snapshots.etcd_files.format.trailer import NotASnapshot
+from runbook.snapshots.etcd_files.objects.encryption import EncryptionKey
+from runbook.snapshots.etcd_files.objects.index import Index, WantedKeys
+from runbook.snapshots.members.recovery.disks import open_host_disks
+from runbook.snapshots.members.recovery.rebuild import open_database
+from runbook.snapshots.members.remote_reader import Unreadable
+from runbook.snapshots.sources.opening.flaws import Use
 
 
 @contextlib.contextmanager

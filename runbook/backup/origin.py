@@ -14,7 +14,7 @@ from pathlib import Path
 from runbook.base import untrusted
 from runbook.base.errors import UsageError
 from runbook.base.pasting import format_word
-from runbook.cluster import certificates
+from runbook.hosts.programs import certificates
 
 CA_FILES = ("etcd/ca.crt", "ca.crt", "front-proxy-ca.crt")
 """CA certificates below the PKI directory, in kubeadm's layout."""

@@ -20,17 +20,17 @@ from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
 from runbook.base.state_directory import state_path
 from runbook.base.text import printable, rfc3339, rough_age, size
-from runbook.etcd_files.format.content import Content
-from runbook.etcd_files.format.encryption_tools import has_encrypted_suffix
-from runbook.etcd_files.format.file_kind import ENCRYPTED
-from runbook.runs.directory import state_dir
-from runbook.sources.copies.copy import CopyState, SetupEvidence, copy_from_content
-from runbook.sources.copies.ranking import EMPTY
-from runbook.sources.copies.reading import BackupLead, ReadBackup, read_backup
-from runbook.sources.foreign import encrypted, names
-from runbook.sources.opening import flaws, held_copy
-from runbook.sources.opening.stored import Backup
-from runbook.stores.base import StoreTrouble
+from runbook.engine.runs.directory import state_dir
+from runbook.snapshots.etcd_files.format.content import Content
+from runbook.snapshots.etcd_files.format.encryption_tools import has_encrypted_suffix
+from runbook.snapshots.etcd_files.format.file_kind import ENCRYPTED
+from runbook.snapshots.sources.copies.copy import CopyState, SetupEvidence, copy_from_content
+from runbook.snapshots.sources.copies.ranking import EMPTY
+from runbook.snapshots.sources.copies.reading import BackupLead, ReadBackup, read_backup
+from runbook.snapshots.sources.foreign import encrypted, names
+from runbook.snapshots.sources.opening import flaws, held_copy
+from runbook.snapshots.sources.opening.stored import Backup
+from runbook.snapshots.stores.base import StoreTrouble
 
 READ_BUDGET = 16 << 20
 """Stored bytes of this machine's newest files that a listing reads by itself."""

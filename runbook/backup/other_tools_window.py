@@ -15,20 +15,20 @@ from runbook.backup.other_backups import BackupSummary, date_data
 from runbook.backup.recovery_window import Period, RecoveryWindow
 from runbook.base.errors import Refused
 from runbook.base.text import list_first_few, printable
-from runbook.etcd_files.format.encryption_tools import has_encrypted_suffix
-from runbook.members.followed import restoring
-from runbook.model.fork import Forks
-from runbook.model.snapshot_url import UNREADABLE_SUFFIX
-from runbook.sources.copies.copy import Copy
-from runbook.sources.copies.in_store import StoreFiles
-from runbook.sources.copies.newer_unread import NewerBackupUnread
-from runbook.sources.copies.reading import BackupReader
-from runbook.sources.foreign import encrypted, names
-from runbook.sources.opening import held_copy
-from runbook.sources.opening.stored import Backup
-from runbook.stores.base import StoreEntry, StoreTrouble
-from runbook.stores.catalogue import CLOCK_TOLERANCE, Catalogue
-from runbook.stores.sealing import Unsealable
+from runbook.plan.fork import Forks
+from runbook.plan.snapshot_url import UNREADABLE_SUFFIX
+from runbook.snapshots.etcd_files.format.encryption_tools import has_encrypted_suffix
+from runbook.snapshots.members.followed import restoring
+from runbook.snapshots.sources.copies.copy import Copy
+from runbook.snapshots.sources.copies.in_store import StoreFiles
+from runbook.snapshots.sources.copies.newer_unread import NewerBackupUnread
+from runbook.snapshots.sources.copies.reading import BackupReader
+from runbook.snapshots.sources.foreign import encrypted, names
+from runbook.snapshots.sources.opening import held_copy
+from runbook.snapshots.sources.opening.stored import Backup
+from runbook.snapshots.stores.base import StoreEntry, StoreTrouble
+from runbook.snapshots.stores.catalogue import CLOCK_TOLERANCE, Catalogue
+from runbook.snapshots.stores.sealing import Unsealable
 
 Summaries = Mapping[Backup, BackupSummary | None]
 """What is known of each file; None if it was not read."""

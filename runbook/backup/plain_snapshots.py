@@ -7,10 +7,10 @@ from dataclasses import dataclass
 
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.pasting import Prose
-from runbook.model.backup_plan import Backup
-from runbook.model.plan import StoreLocation
-from runbook.model.snapshot_url import OBJECT_STORE_SCHEMES
-from runbook.stores.sidecar import Sidecar, cluster_of, time_in_name
+from runbook.plan.backup_plan import Backup
+from runbook.plan.plan import StoreLocation
+from runbook.plan.snapshot_url import OBJECT_STORE_SCHEMES
+from runbook.snapshots.stores.sidecar import Sidecar, cluster_of, time_in_name
 
 _ENCRYPTED = ".age"
 _DANGER = "anyone who can read the store can read every Secret of the cluster"

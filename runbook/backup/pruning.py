@@ -17,18 +17,18 @@ from runbook.base.layout import Screen
 from runbook.base.state_directory import state_path
 from runbook.base.text import columns, format_timestamp, plural, rfc3339, size, utc
 from runbook.base.waits import WAITS
-from runbook.model.backup_plan import Backup, LogShipping
-from runbook.model.fork import NO_FORKS, Forks
-from runbook.model.retention import DatedSnapshot, Filters, RetentionCounts, decide_retention
-from runbook.sources.copies.copy import copy_from_sidecar
-from runbook.sources.copies.given_up import withhold_if_given_up
-from runbook.sources.selection import read_forks
-from runbook.stores import catalogue, hold, migrations
-from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.catalogue import Catalogue, CatalogueItem
-from runbook.stores.sealing import HashedStream
-from runbook.stores.sidecar import SUFFIX, Sidecar, base_of, cluster_of, is_signed
-from runbook.stores.sidecar_cache import SidecarCache
+from runbook.plan.backup_plan import Backup, LogShipping
+from runbook.plan.fork import NO_FORKS, Forks
+from runbook.plan.retention import DatedSnapshot, Filters, RetentionCounts, decide_retention
+from runbook.snapshots.sources.copies.copy import copy_from_sidecar
+from runbook.snapshots.sources.copies.given_up import withhold_if_given_up
+from runbook.snapshots.sources.selection import read_forks
+from runbook.snapshots.stores import catalogue, hold, migrations
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.stores.catalogue import Catalogue, CatalogueItem
+from runbook.snapshots.stores.sealing import HashedStream
+from runbook.snapshots.stores.sidecar import SUFFIX, Sidecar, base_of, cluster_of, is_signed
+from runbook.snapshots.stores.sidecar_cache import SidecarCache
 
 MAX_CLOCK_JUMP = timedelta(days=1)
 """Nothing is pruned if this machine's clock is further ahead of the hosts'."""

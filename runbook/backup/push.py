@@ -21,15 +21,15 @@ from runbook.backup.suspicion import Baseline
 from runbook.backup.verify import PIECE_BYTES, VerifiedSnapshot, translating_errors_for
 from runbook.base.errors import Refused
 from runbook.base.text import duration, size
-from runbook.etcd_files.format.content import Content
-from runbook.etcd_files.format.trailer import NotASnapshot
-from runbook.model.backup_plan import Schedule
-from runbook.model.plan import StoreLocation
-from runbook.sources.opening.flaws import Use
-from runbook.sources.snapshot_time import find_snapshot_time
-from runbook.stores import catalogue, upload
-from runbook.stores.base import FULL, StoreTrouble
-from runbook.stores.sidecar import Sidecar
+from runbook.plan.backup_plan import Schedule
+from runbook.plan.plan import StoreLocation
+from runbook.snapshots.etcd_files.format.content import Content
+from runbook.snapshots.etcd_files.format.trailer import NotASnapshot
+from runbook.snapshots.sources.opening.flaws import Use
+from runbook.snapshots.sources.snapshot_time import find_snapshot_time
+from runbook.snapshots.stores import catalogue, upload
+from runbook.snapshots.stores.base import FULL, StoreTrouble
+from runbook.snapshots.stores.sidecar import Sidecar
 
 MAX_LEASE_AGE = 45.0
 """Seconds without a renewed Lease that show frozen data. Controllers renew theirs every 2 s, and kubelets every 10."""

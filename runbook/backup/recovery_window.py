@@ -14,20 +14,20 @@ from runbook.backup.arguments import StoreArgument
 from runbook.backup.suspicion import profile_of
 from runbook.base.errors import Refused
 from runbook.base.text import utc
-from runbook.cluster.identity import SetupStage
-from runbook.members.followed import segment
-from runbook.members.followed.read_back import FEW_SEGMENTS, ReadBack
-from runbook.members.followed.restoring import FIRST_MOMENT_DELAY, BaseSnapshot
-from runbook.model.fork import Fork, Forks
-from runbook.sources.copies.given_up import GIVEN_UP, AllGivenUp
-from runbook.sources.copies.in_store import StoreFiles
-from runbook.sources.selection import only_others_count
-from runbook.sources.signatures import Unsigned
-from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.catalogue import CLOCK_TOLERANCE, Catalogue
-from runbook.stores.cluster_names import all_names_of
-from runbook.stores.sealing import Unsealable
-from runbook.stores.sidecar import Sidecar, segment_name
+from runbook.hosts.programs.identity import SetupStage
+from runbook.plan.fork import Fork, Forks
+from runbook.snapshots.members.followed import segment
+from runbook.snapshots.members.followed.read_back import FEW_SEGMENTS, ReadBack
+from runbook.snapshots.members.followed.restoring import FIRST_MOMENT_DELAY, BaseSnapshot
+from runbook.snapshots.sources.copies.given_up import GIVEN_UP, AllGivenUp
+from runbook.snapshots.sources.copies.in_store import StoreFiles
+from runbook.snapshots.sources.selection import only_others_count
+from runbook.snapshots.sources.signatures import Unsigned
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.stores.catalogue import CLOCK_TOLERANCE, Catalogue
+from runbook.snapshots.stores.cluster_names import all_names_of
+from runbook.snapshots.stores.sealing import Unsealable
+from runbook.snapshots.stores.sidecar import Sidecar, segment_name
 
 
 @dataclass(frozen=True)

@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from runbook.base.background import run_in_thread
-from runbook.stores.base import NotThere, Store, StoreTrouble
-from runbook.stores.sidecar import BUNDLE_SUFFIX, MAX_BYTES, SUFFIX, NoSidecar, Sidecar
+from runbook.snapshots.stores.base import NotThere, Store, StoreTrouble
+from runbook.snapshots.stores.sidecar import BUNDLE_SUFFIX, MAX_BYTES, SUFFIX, NoSidecar, Sidecar
 
 SIDECAR_CHANGED = "sidecar-changed"
 """The reason of a StoreTrouble if a sidecar is not the one that was judged."""

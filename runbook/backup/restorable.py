@@ -7,16 +7,16 @@ from dataclasses import KW_ONLY, dataclass, replace
 from datetime import UTC, datetime
 
 from runbook.base.errors import Refused
-from runbook.members.followed import restoring
-from runbook.members.followed.read_back import ReadBack
-from runbook.model.backup_plan import Backup
-from runbook.model.fork import Forks
-from runbook.sources.copies.in_store import StoreFiles
-from runbook.stores import catalogue
-from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.catalogue import Catalogue
-from runbook.stores.sealing import Unsealable
-from runbook.stores.sidecar import Sidecar
+from runbook.plan.backup_plan import Backup
+from runbook.plan.fork import Forks
+from runbook.snapshots.members.followed import restoring
+from runbook.snapshots.members.followed.read_back import ReadBack
+from runbook.snapshots.sources.copies.in_store import StoreFiles
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.stores.catalogue import Catalogue
+from runbook.snapshots.stores.sealing import Unsealable
+from runbook.snapshots.stores.sidecar import Sidecar
 
 
 @dataclass(frozen=True)

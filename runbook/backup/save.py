@@ -26,25 +26,25 @@ from runbook.base import untrusted
 from runbook.base.background import run_in_thread
 from runbook.base.errors import NextStep, Refused, RepeatCommand
 from runbook.base.text import size
-from runbook.cluster import etcd, key_listing
-from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import Identity
-from runbook.etcd_files.format import identity_keys
-from runbook.etcd_files.format.content import kind_of_place
 from runbook.hosts import remote_command, sudo_records
 from runbook.hosts.address import Address
 from runbook.hosts.commands import read_only_script
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.connection import Link
 from runbook.hosts.parallel import connect
-from runbook.members.followed.read_back import ReadBack
-from runbook.model.backup_plan import Backup
-from runbook.model.step import Command, Result, Target
-from runbook.model.transport import READ_ONLY_CLAIM
-from runbook.stores import catalogue, hold, upload
-from runbook.stores.base import FULL, Store, StoreTrouble
-from runbook.stores.registry import open_store
-from runbook.stores.sidecar import BUNDLE_SUFFIX, SUFFIX, Sidecar
+from runbook.hosts.programs import etcd, key_listing
+from runbook.hosts.programs.host_config import ETCD_PREFIX
+from runbook.hosts.programs.identity import Identity
+from runbook.plan.backup_plan import Backup
+from runbook.plan.step import Command, Result, Target
+from runbook.plan.transport import READ_ONLY_CLAIM
+from runbook.snapshots.etcd_files.format import identity_keys
+from runbook.snapshots.etcd_files.format.content import kind_of_place
+from runbook.snapshots.members.followed.read_back import ReadBack
+from runbook.snapshots.stores import catalogue, hold, upload
+from runbook.snapshots.stores.base import FULL, Store, StoreTrouble
+from runbook.snapshots.stores.registry import open_store
+from runbook.snapshots.stores.sidecar import BUNDLE_SUFFIX, SUFFIX, Sidecar
 
 Tell = Callable[[str], None]
 """Called with each progress message."""

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.pasting import format_command
 from runbook.base.sshsig import Key, load_key, public_keys, public_text
-from runbook.model.backup_plan import Backup
-from runbook.model.snapshot_url import accepting_unsigned
-from runbook.planfile.sources import store_file_url
-from runbook.stores.sidecar import Sidecar
+from runbook.plan.backup_plan import Backup
+from runbook.plan.file.sources import store_file_url
+from runbook.plan.snapshot_url import accepting_unsigned
+from runbook.snapshots.stores.sidecar import Sidecar
 
 
 def list_signers(backup: Backup) -> tuple[str, ...]:

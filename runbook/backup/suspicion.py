@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from runbook.cluster import identity
-from runbook.cluster.identity import ClusterProfile, SetupStage
-from runbook.stores import catalogue
-from runbook.stores.base import Store
-from runbook.stores.cluster_names import has_bare_name_of
-from runbook.stores.sidecar import Sidecar
-from runbook.stores.upload import SnapshotMetadata
+from runbook.hosts.programs import identity
+from runbook.hosts.programs.identity import ClusterProfile, SetupStage
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.base import Store
+from runbook.snapshots.stores.cluster_names import has_bare_name_of
+from runbook.snapshots.stores.sidecar import Sidecar
+from runbook.snapshots.stores.upload import SnapshotMetadata
 
 
 @dataclass(frozen=True)

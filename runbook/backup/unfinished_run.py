@@ -10,17 +10,17 @@ from collections.abc import Callable, Sequence
 
 from runbook.base.errors import HostLocked, NextStep, RepeatCommand, UsageError
 from runbook.base.shell import load
+from runbook.control_plane.facts.discovering.setup import READ_LOCK_SCRIPT
+from runbook.engine.runs import journal
+from runbook.engine.runs.replicas import JOURNAL_FILE
 from runbook.hosts.commands import read_only_script
-from runbook.model import host_lock
-from runbook.model.host_lock import LockHolder
-from runbook.model.states import FINISHED, NOT_BEGUN, StepState
-from runbook.model.step import Command, Result, Target
-from runbook.model.transport import HOST_LOCK_PATH
-from runbook.procedures.registry import procedure_of_run
-from runbook.procedures.replay import replay
-from runbook.runs import journal
-from runbook.runs.replicas import JOURNAL_FILE
-from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
+from runbook.operate.registry import procedure_of_run
+from runbook.operate.replay import replay
+from runbook.plan import host_lock
+from runbook.plan.host_lock import LockHolder
+from runbook.plan.states import FINISHED, NOT_BEGUN, StepState
+from runbook.plan.step import Command, Result, Target
+from runbook.plan.transport import HOST_LOCK_PATH
 
 Ask = Callable[[Sequence[Command]], Sequence[Result]]
 """Puts read-only questions to one host."""

@@ -22,28 +22,28 @@ from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.pasting import format_command
 from runbook.base.redaction.typed import mask_input
 from runbook.base.text import plural, rfc3339, size
-from runbook.etcd_files import server_token
-from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.content import Content
-from runbook.etcd_files.format.trailer import NotASnapshot, SnapshotFacts
-from runbook.etcd_files.server_token import ServerToken
-from runbook.members import choice_warnings
-from runbook.members.recovery import rebuild
-from runbook.model.snapshot_url import SEALED_SUFFIXES, SnapshotReference, parse_reference, store_command
-from runbook.planfile.locations import check_store_url
-from runbook.planfile.sources import route_through_store
-from runbook.sources import selection
-from runbook.sources.copies import copy
-from runbook.sources.copies.in_store import StoreFiles
-from runbook.sources.download import backup_of
-from runbook.sources.opening.flaws import Flawed, Use
-from runbook.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
-from runbook.sources.opening.stored import Backup
-from runbook.stores.base import Store, StoreEntry, StoreTrouble
-from runbook.stores.files import LocalStore
-from runbook.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
-from runbook.supervisors.kubeadm import stored_bundle
-from runbook.supervisors.kubeadm.stored_bundle import BundleState, BundleVerdict
+from runbook.control_plane.supervisors.kubeadm import stored_bundle
+from runbook.control_plane.supervisors.kubeadm.stored_bundle import BundleState, BundleVerdict
+from runbook.plan.file.locations import check_store_url
+from runbook.plan.file.sources import route_through_store
+from runbook.plan.snapshot_url import SEALED_SUFFIXES, SnapshotReference, parse_reference, store_command
+from runbook.snapshots.etcd_files import server_token
+from runbook.snapshots.etcd_files.format.bolt import NotBolt
+from runbook.snapshots.etcd_files.format.content import Content
+from runbook.snapshots.etcd_files.format.trailer import NotASnapshot, SnapshotFacts
+from runbook.snapshots.etcd_files.server_token import ServerToken
+from runbook.snapshots.members import choice_warnings
+from runbook.snapshots.members.recovery import rebuild
+from runbook.snapshots.sources import selection
+from runbook.snapshots.sources.copies import copy
+from runbook.snapshots.sources.copies.in_store import StoreFiles
+from runbook.snapshots.sources.download import backup_of
+from runbook.snapshots.sources.opening.flaws import Flawed, Use
+from runbook.snapshots.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
+from runbook.snapshots.sources.opening.stored import Backup
+from runbook.snapshots.stores.base import Store, StoreEntry, StoreTrouble
+from runbook.snapshots.stores.files import LocalStore
+from runbook.snapshots.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
 lazy from runbook.backup import other_backups
 
 PIECE_BYTES = 1 << 20

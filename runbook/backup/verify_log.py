@@ -10,11 +10,11 @@ from typing import Any
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.base.text import format_timestamp, plural
-from runbook.members.followed import restoring
-from runbook.members.recovery.moment import rfc3339
-from runbook.model.fork import Forks
-from runbook.model.plan import Node, Recovery
-from runbook.stores.base import Store
+from runbook.plan.fork import Forks
+from runbook.plan.plan import Node, Recovery
+from runbook.snapshots.members.followed import restoring
+from runbook.snapshots.members.recovery.moment import rfc3339
+from runbook.snapshots.stores.base import Store
 
 
 @dataclass(frozen=True)

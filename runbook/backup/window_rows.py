@@ -12,8 +12,8 @@ from runbook.base import formats
 from runbook.base.errors import NextStep, Refused
 from runbook.base.pasting import format_command
 from runbook.base.text import duration, format_timestamp, rfc3339, utc
-from runbook.members.followed.restoring import FIRST_MOMENT_DELAY
-from runbook.stores.fork_records import fork_document
+from runbook.snapshots.members.followed.restoring import FIRST_MOMENT_DELAY
+from runbook.snapshots.stores.fork_records import fork_document
 
 _MAX_FORKS_SHOWN = 5
 LastDrill = Mapping[str, Any]

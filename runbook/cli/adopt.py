@@ -10,11 +10,11 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import with_host_options
 from runbook.cli.options import OUTPUT
 from runbook.cli.result import show
-from runbook.model.login_options import LoginOptions
-from runbook.model.plan import Paths
 from runbook.operate.adopt.command import adopt as adopt_run
 from runbook.operate.adopt.command import adopt_by_plan
 from runbook.operate.selection.plan_handle import load_handle
+from runbook.plan.login_options import LoginOptions
+from runbook.plan.plan import Paths
 
 
 @click.command(epilog="Example: runbook adopt plan.yaml")

@@ -11,9 +11,9 @@ from runbook.base.errors import Interrupted
 from runbook.base.process import interrupt_on_signals
 from runbook.base.text import as_json
 from runbook.cli.options import OUTPUT
-from runbook.demo.narrator import Narrator
-from runbook.demo.shell import practise
-from runbook.demo.show import show
+from runbook.lab.demo.narrator import Narrator
+from runbook.lab.demo.shell import practise
+from runbook.lab.demo.show import show
 
 
 @click.command(epilog="Example: runbook demo")

@@ -11,13 +11,13 @@ from runbook.base.text import as_json, visible
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import with_host_options
 from runbook.cli.options import OUTPUT
-from runbook.diagnose.archive import require_new_path
-from runbook.diagnose.collect import default_path
-from runbook.diagnose.collect import diagnose as collect_archive
-from runbook.diagnose.subject import Subject, find_subject, subject_of_hosts
-from runbook.discovery.init import InitRequest, parse_login
-from runbook.model.login_options import LoginOptions
+from runbook.plan.login_options import LoginOptions
+from runbook.triage.bug_report.archive import require_new_path
+from runbook.triage.bug_report.collect import default_path
+from runbook.triage.bug_report.collect import diagnose as collect_archive
+from runbook.triage.bug_report.subject import Subject, find_subject, subject_of_hosts
 from runbook.triage.examine import TriageOptions
+from runbook.triage.plan_writing.init import InitRequest, parse_login
 from runbook.triage.run import survey
 
 

@@ -20,7 +20,7 @@ from runbook.base.suggestions import may_contradict
 from runbook.base.text import as_json, visible
 from runbook.base.waits import WAITS
 from runbook.cli.colour import colourise
-lazy from runbook.runs import crash_log
+lazy from runbook.engine.runs import crash_log
 
 
 def internal_error(error: BaseException) -> RunbookError:

@@ -10,12 +10,12 @@ from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import OUTPUT, RUN, YES
 from runbook.cli.output import listener_for, show_result_without_run, show_run_result
-from runbook.guidance import explanation
+from runbook.operate.advice import explanation
 from runbook.operate.finish import FinishOptions
 from runbook.operate.finish import finish as finish_run
 from runbook.operate.selection import run_selection
 from runbook.operate.wrap_up import discarding
-from runbook.stores.copying import shared_copy
+from runbook.snapshots.stores.copying import shared_copy
 
 _COPIES_REMOVED = "this machine's encrypted copies of the hosts' data were removed"
 

@@ -11,21 +11,21 @@ import click
 
 from runbook.base.errors import Refused, RepeatCommand
 from runbook.base.layout import Screen
-from runbook.changes.change import Change
-from runbook.changes.choice import suggest_change
-from runbook.changes.log import Restore
 from runbook.cli.error_advice import add_advice
 from runbook.cli.login_options import with_host_options
 from runbook.cli.options import OUTPUT, namespace_option, parse_since
-from runbook.discovery.init import InitRequest, make_plan, parse_login
-from runbook.model.login_options import LoginOptions
-from runbook.model.object_name import ObjectName, parse_object
-from runbook.model.plan import RestorePlan
 from runbook.operate.forks.earlier_logs import LogSearch
-from runbook.planfile import load as planfile
-from runbook.view import history as view
-from runbook.view.history_changes import format_changes, list_changes
-from runbook.view.history_search import ChangeFilter, ChangeSearch
+from runbook.plan.file import load as planfile
+from runbook.plan.login_options import LoginOptions
+from runbook.plan.object_name import ObjectName, parse_object
+from runbook.plan.plan import RestorePlan
+from runbook.revert.changes.change import Change
+from runbook.revert.changes.choice import suggest_change
+from runbook.revert.view import history as view
+from runbook.revert.view.history_changes import format_changes, list_changes
+from runbook.revert.view.history_search import ChangeFilter, ChangeSearch
+from runbook.snapshots.members.recovery.change_log import Restore
+from runbook.triage.plan_writing.init import InitRequest, make_plan, parse_login
 
 HINT = """Times are in UTC, and can be some seconds early. ~ marks an estimated revision.
 To restore the whole cluster instead, add ?until=REVISION to spec.snapshot.from, with the change's number minus 1."""

@@ -20,19 +20,19 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import missing_host_error, with_host_options
 from runbook.cli.options import OUTPUT
 from runbook.cli.snapshot.output import print_notice
-from runbook.discovery import protection, shared_plan
-from runbook.discovery.fresh_hosts import can_read
-from runbook.discovery.init import GeneratedPlan, InitRequest, make_plan, parse_login, resolve_tools_directory
-from runbook.discovery.origin import Origin
-from runbook.discovery.output_file import require_writable, write
-from runbook.discovery.plan_hosts import list_plan_hosts, login_for_other_hosts
 from runbook.drill import plan as drill_plan
-from runbook.model.backup_plan import Backup
-from runbook.model.login_options import LoginOptions
-from runbook.model.plan import Ssh, StoreLocation
-from runbook.planfile import load as planfile
-from runbook.planfile.value_formats import check_plan_name
-from runbook.view.progress import waiting
+from runbook.operate.view.progress import waiting
+from runbook.plan.backup_plan import Backup
+from runbook.plan.file import load as planfile
+from runbook.plan.file.value_formats import check_plan_name
+from runbook.plan.login_options import LoginOptions
+from runbook.plan.plan import Ssh, StoreLocation
+from runbook.triage.plan_writing import protection, shared_plan
+from runbook.triage.plan_writing.fresh_hosts import can_read
+from runbook.triage.plan_writing.init import GeneratedPlan, InitRequest, make_plan, parse_login, resolve_tools_directory
+from runbook.triage.plan_writing.origin import Origin
+from runbook.triage.plan_writing.output_file import require_writable, write
+from runbook.triage.plan_writing.plan_hosts import list_plan_hosts, login_for_other_hosts
 
 
 @click.command(epilog="Example: runbook init --host root@10.0.1.10 --snapshot etcd.db -o plan.yaml")

@@ -17,7 +17,7 @@ from runbook import __version__
 from runbook.base import debug_log
 from runbook.base.errors import RunbookError
 from runbook.base.text import printable
-lazy from runbook.view.progress.relay import NonBlockingStream
+lazy from runbook.operate.view.progress.relay import NonBlockingStream
 
 VERBOSE_KEY = "runbook.verbose"
 """Key in click's context: the log is printed, so the view must not redraw the terminal."""

@@ -11,13 +11,13 @@ from typing import Any, cast, get_args
 import click
 
 from runbook.base.layout import Screen
-from runbook.discovery.named_hosts import HostOptions, resolve_hosts
 from runbook.hosts import this_machine
 from runbook.hosts.host_argument import local_host_argument
-from runbook.model.durations import parse_duration
-from runbook.model.login_options import LoginOptions
-from runbook.model.plan import Transport
-from runbook.model.time_limit import COMMAND_TIMEOUT_OPTION, TimeLimit
+from runbook.plan.durations import parse_duration
+from runbook.plan.login_options import LoginOptions
+from runbook.plan.plan import Transport
+from runbook.plan.time_limit import COMMAND_TIMEOUT_OPTION, TimeLimit
+from runbook.triage.plan_writing.named_hosts import HostOptions, resolve_hosts
 
 
 def _parse_seconds(_ctx: click.Context, _param: click.Parameter, text: str | None) -> float | None:

@@ -28,8 +28,8 @@ from runbook.cli.errors import (
 )
 from runbook.cli.lazy_group import LazyGroup
 from runbook.cli.syntax import find_verb
-lazy from runbook.stores.copying import shared_copy
-lazy from runbook.view.progress import waiting
+lazy from runbook.operate.view.progress import waiting
+lazy from runbook.snapshots.stores.copying import shared_copy
 
 
 @contextlib.contextmanager

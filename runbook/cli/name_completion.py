@@ -6,9 +6,9 @@ from pathlib import Path
 
 import click
 
-from runbook.planfile import load
-from runbook.planfile.problems import PlanErrors
-from runbook.runs.directory import all_runs
+from runbook.engine.runs.directory import all_runs
+from runbook.plan.file import load
+from runbook.plan.file.problems import PlanErrors
 
 
 def complete_run_ids(incomplete: str) -> list[str]:

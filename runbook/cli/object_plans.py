@@ -12,9 +12,9 @@ from runbook.base.errors import NextStep, NotFound, RepeatCommand, format_closin
 from runbook.base.pasting import format_command
 from runbook.cli.login_options import with_host_options
 from runbook.cli.result import show
-from runbook.discovery import output_file
-from runbook.model.repairs import Undelete
-from runbook.runs.directory import state_dir
+from runbook.engine.runs.directory import state_dir
+from runbook.plan.repairs import Undelete
+from runbook.triage.plan_writing import output_file
 
 _FILE = click.Path(path_type=Path)
 PLAN = click.option(

@@ -12,11 +12,11 @@ from typing import Any, BinaryIO
 
 import click
 
-from runbook.model.durations import parse_age
-from runbook.model.own_step import STEP_POINTS
-from runbook.model.times import TIME_EXAMPLES, NotATime, parse_time
+from runbook.plan.durations import parse_age
+from runbook.plan.own_step import STEP_POINTS
+from runbook.plan.times import TIME_EXAMPLES, NotATime, parse_time
 lazy from runbook.cli import name_completion
-lazy from runbook.planfile import snapshot_option
+lazy from runbook.plan.file import snapshot_option
 
 ENDPOINT = click.option(
     "--endpoint",

@@ -16,18 +16,18 @@ from runbook.base.terminal import is_terminal
 from runbook.base.text import as_json, visible
 from runbook.cli.colour import colourise
 from runbook.cli.log_options import is_verbose
-from runbook.guidance import explanation, next_steps, outage, run_commands
-from runbook.guidance.repair_outcome import STILL_DOWN, leaves_cluster_down
+from runbook.engine.runs import crash_log
+from runbook.engine.runs.directory import Run, state_dir
+from runbook.operate.advice import explanation, next_steps, outage, run_commands
+from runbook.operate.advice.repair_outcome import STILL_DOWN, leaves_cluster_down
+from runbook.operate.approved_plan import try_load_plan
 from runbook.operate.outcome import NothingToDo, Outcome
-from runbook.runs import crash_log
-from runbook.runs.approved_plan import try_load_plan
-from runbook.runs.directory import Run, state_dir
-from runbook.view.progress.json_lines import JsonView, ResultFields
-from runbook.view.progress.listener import ProgressView, describe_dropped, make_dropped_event
-from runbook.view.progress.live import LiveView
-from runbook.view.progress.plain import PlainView
-from runbook.view.progress.relay import NonBlockingStream
-from runbook.view.report import aftercare
+from runbook.operate.view.progress.json_lines import JsonView, ResultFields
+from runbook.operate.view.progress.listener import ProgressView, describe_dropped, make_dropped_event
+from runbook.operate.view.progress.live import LiveView
+from runbook.operate.view.progress.plain import PlainView
+from runbook.operate.view.progress.relay import NonBlockingStream
+from runbook.operate.view.report import aftercare
 
 
 def listener_for(output: str) -> ProgressView:

@@ -18,9 +18,9 @@ from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.planning import approval, preflight
 from runbook.operate.planning.digest import with_digest
 from runbook.operate.planning.prepare import prepare_preview
-from runbook.planfile import load as planfile
-from runbook.view.preview import checked, estimate, summary, text
-from runbook.view.preview import document as preview_view
+from runbook.operate.view.preview import checked, estimate, summary, text
+from runbook.operate.view.preview import document as preview_view
+from runbook.plan.file import load as planfile
 
 
 @click.command(epilog="Example: runbook preview --check plan.yaml")

@@ -11,12 +11,12 @@ from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.cli.options import RUN
 from runbook.cli.result import show
+from runbook.operate import approved_plan
+from runbook.operate.replay import replay
 from runbook.operate.selection import run_selection
-from runbook.procedures.replay import replay
-from runbook.runs import approved_plan
-from runbook.view.report import document as report_view
-from runbook.view.report import terminal
-lazy from runbook.view.report import html
+from runbook.operate.view.report import document as report_view
+from runbook.operate.view.report import terminal
+lazy from runbook.operate.view.report import html
 
 
 @click.command(epilog="Example: runbook report --output html > report.html")

@@ -22,19 +22,19 @@ from runbook.cli.object_plans import choose_plan_path
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
 from runbook.cli.run import run_plan
 from runbook.cli.team_plan import with_team_plan
-from runbook.discovery import output_file, repair_writer
-from runbook.discovery.init import InitRequest, parse_login
-from runbook.discovery.surveying import describe_missed_backups
-from runbook.model.login_options import LoginOptions
-from runbook.model.object_name import parse_objects
-from runbook.model.plan import Plan
-from runbook.model.recovery_url import BEFORE_DELETE, is_before, normalize_moment, normalize_until
-from runbook.model.repairs import ALL_OBJECTS, Revert
-from runbook.operate.undelete import revert_sources
-from runbook.operate.undelete.deleted_objects import capture_deleted_objects
-from runbook.operate.undelete.revert_search import RevertSearch
-from runbook.planfile import load as planfile
-from runbook.planfile.builder import naming_timeout_option
+from runbook.plan.file import load as planfile
+from runbook.plan.file.builder import naming_timeout_option
+from runbook.plan.login_options import LoginOptions
+from runbook.plan.object_name import parse_objects
+from runbook.plan.plan import Plan
+from runbook.plan.recovery_url import BEFORE_DELETE, is_before, normalize_moment, normalize_until
+from runbook.plan.repairs import ALL_OBJECTS, Revert
+from runbook.revert.preparation import revert_sources
+from runbook.revert.preparation.deleted_objects import capture_deleted_objects
+from runbook.revert.preparation.revert_search import RevertSearch
+from runbook.triage.plan_writing import output_file, repair_writer
+from runbook.triage.plan_writing.init import InitRequest, parse_login
+from runbook.triage.plan_writing.surveying import describe_missed_backups
 
 
 def _parse_moment(_context: click.Context, option: click.Parameter, text: str | None) -> str:

@@ -11,10 +11,10 @@ from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ACCEPT_MANIFEST, APPROVE_LOCAL, IGNORE_CHECK, OUTPUT, RUN, WITHOUT, YES
 from runbook.cli.output import listener_for, show_run_result
-from runbook.model.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
 from runbook.operate import rollback as use_case
 from runbook.operate.adopt import own_run
 from runbook.operate.consent.prompt import Consent
+from runbook.plan.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
 
 
 @click.command(epilog="Example: runbook rollback --discard-writes")

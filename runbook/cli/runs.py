@@ -11,10 +11,10 @@ from runbook.base.layout import Screen
 from runbook.base.plain_data import to_plain
 from runbook.base.text import as_json, visible
 from runbook.cli.options import OUTPUT
-from runbook.procedures.replay import replay, replay_run
-from runbook.runs import directory as runs
-from runbook.runs.run_history import RunHistory, line_time
-from runbook.view import run_list, status
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs.run_history import RunHistory, line_time
+from runbook.operate.replay import replay, replay_run
+from runbook.operate.view import run_list, status
 
 
 @click.command("runs", epilog="Example: runbook runs")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from runbook.cli.options import OUTPUT
-from runbook.planfile.schema import BACKUP, DRILL, FLEET, KINDS, REPAIR, RESTORE, path_of
+from runbook.plan.file.schema import BACKUP, DRILL, FLEET, KINDS, REPAIR, RESTORE, path_of
 
 SCHEMA_FILES = {
     "restore": KINDS[RESTORE],

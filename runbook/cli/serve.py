@@ -17,9 +17,9 @@ from runbook.base.process import interrupt_on_signals
 from runbook.cli.options import OUTPUT, RUN
 from runbook.cli.result import show
 from runbook.operate.selection import run_selection
-from runbook.view.status_page.access import PageAccess
-from runbook.view.status_page.content import make_content_reader
-from runbook.view.status_page.server import PageServer
+from runbook.operate.view.status_page.access import PageAccess
+from runbook.operate.view.status_page.content import make_content_reader
+from runbook.operate.view.status_page.server import PageServer
 
 LOOPBACK = "127.0.0.1"
 UNCHANGED = "nothing was changed, and the run is not affected"

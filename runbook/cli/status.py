@@ -13,12 +13,12 @@ from runbook.base import process
 from runbook.base.text import as_json
 from runbook.cli.options import OUTPUT, RUN
 from runbook.cli.result import show
-from runbook.model.plan import Plan
+from runbook.operate.approved_plan import load_plan_and_inputs
+from runbook.operate.replay import replay_run
 from runbook.operate.selection import run_selection
 from runbook.operate.status_reading import StatusReading, watch_journal
-from runbook.procedures.replay import replay_run
-from runbook.runs.approved_plan import load_plan_and_inputs
-from runbook.view import status as status_view
+from runbook.operate.view import status as status_view
+from runbook.plan.plan import Plan
 lazy from runbook.operate.adopt import status_from_hosts
 
 

@@ -6,14 +6,14 @@ import contextlib
 from dataclasses import replace
 from pathlib import Path
 
-from runbook.discovery.init import InitRequest
-from runbook.discovery.origin import Origin
 from runbook.hosts.connecting import require_local_node_is_here
-from runbook.model.login_options import LoginOptions
-from runbook.model.plan import RestorePlan
 from runbook.operate.selection.plan_handle import load_handle
-from runbook.planfile import load as planfile
-from runbook.planfile.problems import PlanErrors
+from runbook.plan.file import load as planfile
+from runbook.plan.file.problems import PlanErrors
+from runbook.plan.login_options import LoginOptions
+from runbook.plan.plan import RestorePlan
+from runbook.triage.plan_writing.init import InitRequest
+from runbook.triage.plan_writing.origin import Origin
 
 
 def with_team_plan(request: InitRequest, file: Path, typed_login: LoginOptions) -> InitRequest:

@@ -19,16 +19,16 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import hosts_or_this_machine, with_host_options
 from runbook.cli.options import OUTPUT, parse_since
 from runbook.cli.team_plan import with_team_plan
-from runbook.discovery.init import InitRequest, parse_login, resolve_tools_directory
-from runbook.model.login_options import LoginOptions
-from runbook.planfile import load as planfile
-from runbook.stores.copying import shared_copy
-from runbook.survey import saved
+from runbook.control_plane.facts import saved
+from runbook.operate.view.progress import waiting
+from runbook.plan.file import load as planfile
+from runbook.plan.login_options import LoginOptions
+from runbook.snapshots.stores.copying import shared_copy
 from runbook.triage.examine import TriageOptions
 from runbook.triage.other_hosts import HostFinder
+from runbook.triage.plan_writing.init import InitRequest, parse_login, resolve_tools_directory
 from runbook.triage.report import TriageReport
 from runbook.triage.run import replay, run_triage
-from runbook.view.progress import waiting
 lazy from runbook.operate.planning.prepare import prepare_preview
 
 

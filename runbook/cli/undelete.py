@@ -22,16 +22,16 @@ from runbook.cli.object_plans import choose_plan_path
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
 from runbook.cli.run import run_plan
 from runbook.cli.team_plan import with_team_plan
-from runbook.discovery import output_file, repair_writer
-from runbook.discovery.init import InitRequest, parse_login
-from runbook.discovery.surveying import describe_missed_backups
-from runbook.model.login_options import LoginOptions
-from runbook.model.object_name import parse_objects
-from runbook.model.repairs import Undelete
-from runbook.operate.undelete import backup_search
-from runbook.operate.undelete.backup_search import BackupPlace
-from runbook.planfile import load as planfile
-from runbook.planfile.builder import naming_timeout_option
+from runbook.plan.file import load as planfile
+from runbook.plan.file.builder import naming_timeout_option
+from runbook.plan.login_options import LoginOptions
+from runbook.plan.object_name import parse_objects
+from runbook.plan.repairs import Undelete
+from runbook.revert.preparation import backup_search
+from runbook.revert.preparation.backup_search import BackupPlace
+from runbook.triage.plan_writing import output_file, repair_writer
+from runbook.triage.plan_writing.init import InitRequest, parse_login
+from runbook.triage.plan_writing.surveying import describe_missed_backups
 
 
 @click.command(epilog="Example: runbook undelete namespace/shop --plan restore.yaml")

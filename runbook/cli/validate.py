@@ -12,9 +12,9 @@ import click
 from runbook.base.layout import Screen
 from runbook.base.text import as_json, visible
 from runbook.cli.options import OUTPUT
-from runbook.planfile import load as planfile
-from runbook.planfile.problems import Problem
-lazy from runbook.guidance.ignored_checks import why_not_ignorable
+from runbook.plan.file import load as planfile
+from runbook.plan.file.problems import Problem
+lazy from runbook.operate.advice.ignored_checks import why_not_ignorable
 
 
 def find_problems(paths: Sequence[Path]) -> tuple[list[Problem], list[Problem]]:

@@ -8,7 +8,7 @@ from urllib.parse import quote
 from runbook.base.text import plural
 from runbook.drill.record import DrillRecord, Json
 from runbook.lab.guest.jsonhttp import Client
-from runbook.model.kinds import HEARTBEATS
+from runbook.plan.kinds import HEARTBEATS
 
 PAGE_SIZE = 25
 """Objects per request. One object may have 1.5 MiB."""

@@ -9,15 +9,15 @@ from runbook.base.errors import Unavailable
 from runbook.base.files import commit_file
 from runbook.base.shell import load
 from runbook.base.text import listed
-from runbook.cluster import tools
 from runbook.drill import programs
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.connection import Link
+from runbook.hosts.programs import tools
 from runbook.hosts.upload import NodeFile, SourceError
 from runbook.lab import toolchain
-from runbook.model.step import Command, Target
+from runbook.plan.step import Command, Target
 
 PROCESS = load(__file__, "apiserver_process", "drill.PROCESS")
 

@@ -13,16 +13,16 @@ from pathlib import Path
 from urllib.parse import quote
 
 from runbook.base.errors import Refused, Unavailable, UsageError
-from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.drill import api_objects
 from runbook.drill.record import DrillRecord
 from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
-from runbook.etcd_files.objects.encryption import parse_providers
+from runbook.hosts.programs.host_config import ETCD_PREFIX
 from runbook.lab.guest.jsonhttp import Client
-from runbook.model.drill_plan import Drill
-from runbook.model.plan import OwnCheck
-from runbook.model.time_limit import describe_limit
-from runbook.sources.opening.opener import OpenedSnapshot
+from runbook.plan.drill_plan import Drill
+from runbook.plan.plan import OwnCheck
+from runbook.plan.time_limit import describe_limit
+from runbook.snapshots.etcd_files.objects.encryption import parse_providers
+from runbook.snapshots.sources.opening.opener import OpenedSnapshot
 
 FLAGS = (
     *("--etcd-cafile=ca.crt", "--etcd-certfile=tls.crt", "--etcd-keyfile=tls.key", "--etcd-compaction-interval=0"),

@@ -19,19 +19,19 @@ from runbook.base.text import duration, plural
 from runbook.drill.level_data import QUOTA, RESTORE_TIMEOUT, count_by_kind, describe_differences
 from runbook.drill.record import DrillRecord, Json
 from runbook.drill.sandbox import RUNBOOK, Sandbox
+from runbook.engine.runs import journal
+from runbook.engine.runs.entries import StepChange
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.fill import connect_etcd
-from runbook.model.drill_plan import Drill
-from runbook.model.events import Event
-from runbook.model.plan import Cluster
-from runbook.model.step import Effect
-from runbook.planfile.load import load
-from runbook.procedures.registry import procedure_for_plan
-from runbook.procedures.replay import replay
-from runbook.runs import journal
-from runbook.runs.entries import StepChange
-from runbook.sources.opening.opener import OpenedSnapshot
+from runbook.operate.registry import procedure_for_plan
+from runbook.operate.replay import replay
+from runbook.plan.drill_plan import Drill
+from runbook.plan.events import Event
+from runbook.plan.file.load import load
+from runbook.plan.plan import Cluster
+from runbook.plan.step import Effect
+from runbook.snapshots.sources.opening.opener import OpenedSnapshot
 
 LARGE_SNAPSHOT_BYTES = 1 << 30
 """Bytes: half of etcd's default quota."""

@@ -13,12 +13,12 @@ from runbook.base.errors import Refused
 from runbook.base.text import plural
 from runbook.drill.record import DrillRecord
 from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
-from runbook.etcd_files.format.content import kind_of_place
-from runbook.etcd_files.format.hashkv import hashkv
-from runbook.etcd_files.format.tally import as_text, kind_path_of
 from runbook.lab.guest.etcdkv import Etcd, EtcdError, b64, range_end
 from runbook.lab.guest.jsonhttp import Client
-from runbook.sources.opening.opener import OpenedSnapshot
+from runbook.snapshots.etcd_files.format.content import kind_of_place
+from runbook.snapshots.etcd_files.format.hashkv import hashkv
+from runbook.snapshots.etcd_files.format.tally import as_text, kind_path_of
+from runbook.snapshots.sources.opening.opener import OpenedSnapshot
 
 RESTORE_TIMEOUT = 1800.0
 REQUEST_TIMEOUT = 120.0

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from runbook.drill.record import Json
-from runbook.view.textfile import Textfile
+from runbook.operate.view.textfile import Textfile
 
 METRICS = Textfile(
     "runbook_drill_",

@@ -10,24 +10,24 @@ from pathlib import Path
 from runbook.base.age_keys import choose_identity_file
 from runbook.base.errors import UsageError
 from runbook.base.redaction.typed import mask_input
-from runbook.model.backup_plan import Backup
-from runbook.model.drill_plan import Drill
-from runbook.model.plan import StoreLocation
-from runbook.model.recovery_url import parse_recovery, with_absolute_times
-from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, parse_reference
-from runbook.planfile.drill import NO_HOSTS
-from runbook.planfile.load import load_backup, load_drill, read_kind
-from runbook.planfile.locations import check_store_url
-from runbook.planfile.misplaced import refuse_restore_plan
-from runbook.planfile.schema import BACKUP, DRILL, editor_comments
-from runbook.planfile.sources import route_through_store
-from runbook.planfile.writer import format_scalar
-from runbook.stores import catalogue, cluster_names
-from runbook.stores.base import StoreTrouble
-from runbook.stores.bucket import with_shell_settings
-from runbook.stores.registry import open_store
-from runbook.stores.sidecar import cluster_of
-from runbook.view.templating import fill
+from runbook.operate.view.templating import fill
+from runbook.plan.backup_plan import Backup
+from runbook.plan.drill_plan import Drill
+from runbook.plan.file.drill import NO_HOSTS
+from runbook.plan.file.load import load_backup, load_drill, read_kind
+from runbook.plan.file.locations import check_store_url
+from runbook.plan.file.misplaced import refuse_restore_plan
+from runbook.plan.file.schema import BACKUP, DRILL, editor_comments
+from runbook.plan.file.sources import route_through_store
+from runbook.plan.file.writer import format_scalar
+from runbook.plan.plan import StoreLocation
+from runbook.plan.recovery_url import parse_recovery, with_absolute_times
+from runbook.plan.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, parse_reference
+from runbook.snapshots.stores import catalogue, cluster_names
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.bucket import with_shell_settings
+from runbook.snapshots.stores.registry import open_store
+from runbook.snapshots.stores.sidecar import cluster_of
 
 
 def drill_for_argument(argument: str, tell: Callable[[str], None]) -> Drill:

@@ -15,9 +15,9 @@ from runbook.drill.evidence.statement import build_statement
 from runbook.drill.record import RECOVERY_PHASES, DrillRecord, Json
 from runbook.drill.sandbox import sandbox
 from runbook.lab.guest.jsonhttp import Client
-from runbook.model.drill_plan import Drill
-from runbook.stores.base import StoreTrouble
-from runbook.stores.registry import open_store
+from runbook.plan.drill_plan import Drill
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.registry import open_store
 
 
 @dataclass(frozen=True)

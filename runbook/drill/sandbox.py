@@ -29,7 +29,7 @@ from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.guest.jsonhttp import client_context
 from runbook.lab.pki import CLIENT, SERVER, Authority
-from runbook.model.time_limit import describe_limit
+from runbook.plan.time_limit import describe_limit
 
 PREFIX = "runbook-drill-"
 LOOPBACK = "127.0.0.1"

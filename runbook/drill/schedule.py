@@ -9,11 +9,11 @@ from urllib.parse import unquote
 from runbook import __version__
 from runbook.base.errors import UsageError
 from runbook.base.files import decode_text
-from runbook.model.cron import longest_gap, parse_cron, shortest_gap
-from runbook.model.drill_plan import Drill, DrillSchedule
-from runbook.planfile.writer import format_scalar
-from runbook.view import installed_units
-from runbook.view.templating import fill
+from runbook.operate.view import installed_units
+from runbook.operate.view.templating import fill
+from runbook.plan.cron import longest_gap, parse_cron, shortest_gap
+from runbook.plan.drill_plan import Drill, DrillSchedule
+from runbook.plan.file.writer import format_scalar
 
 KEYS_DIRECTORY = Path("/etc/runbook/keys")
 """Where the CronJob mounts the Secret ``spec.schedule.keys``."""

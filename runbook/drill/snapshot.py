@@ -14,28 +14,28 @@ from runbook.base import scratch
 from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey, read_identities
 from runbook.base.errors import Refused, UsageError
 from runbook.base.text import duration, plural, rfc3339, size, utc
-from runbook.cluster.identity import describe_mismatch
+from runbook.control_plane.supervisors.kubeadm import stored_bundle
 from runbook.drill.record import DrillRecord
-from runbook.etcd_files.format.content import Content
-from runbook.members.followed import restoring
-from runbook.model.drill_plan import Drill
-from runbook.model.plan import Recovery
-from runbook.model.snapshot_url import SnapshotReference
-from runbook.sources.copies.given_up import AllGivenUp
-from runbook.sources.copies.in_store import StoreFiles
-from runbook.sources.download import backup_of
-from runbook.sources.foreign import names
-from runbook.sources.opening import flaws
-from runbook.sources.opening.flaws import Flawed, Use
-from runbook.sources.opening.held_copy import HeldCopy
-from runbook.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
-from runbook.sources.selection import NoneFits, SelectedSnapshot, find, judge_by_forks, require_no_gap
-from runbook.sources.signatures import Unsigned
-from runbook.stores import bundles, catalogue, cluster_names
-from runbook.stores.base import Store
-from runbook.stores.sealing import Locked
-from runbook.stores.sidecar import Sidecar, base_of, cluster_of
-from runbook.supervisors.kubeadm import stored_bundle
+from runbook.hosts.programs.identity import describe_mismatch
+from runbook.plan.drill_plan import Drill
+from runbook.plan.plan import Recovery
+from runbook.plan.snapshot_url import SnapshotReference
+from runbook.snapshots.etcd_files.format.content import Content
+from runbook.snapshots.members.followed import restoring
+from runbook.snapshots.sources.copies.given_up import AllGivenUp
+from runbook.snapshots.sources.copies.in_store import StoreFiles
+from runbook.snapshots.sources.download import backup_of
+from runbook.snapshots.sources.foreign import names
+from runbook.snapshots.sources.opening import flaws
+from runbook.snapshots.sources.opening.flaws import Flawed, Use
+from runbook.snapshots.sources.opening.held_copy import HeldCopy
+from runbook.snapshots.sources.opening.opener import Download, OpenedSnapshot, open_snapshot
+from runbook.snapshots.sources.selection import NoneFits, SelectedSnapshot, find, judge_by_forks, require_no_gap
+from runbook.snapshots.sources.signatures import Unsigned
+from runbook.snapshots.stores import bundles, catalogue, cluster_names
+from runbook.snapshots.stores.base import Store
+from runbook.snapshots.stores.sealing import Locked
+from runbook.snapshots.stores.sidecar import Sidecar, base_of, cluster_of
 
 UPLOAD_GRACE = timedelta(minutes=30)
 """A younger snapshot without a sidecar may belong to a backup that still runs."""

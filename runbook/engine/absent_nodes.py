@@ -18,13 +18,13 @@ from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import StepRun, is_outage_unfinished
 from runbook.engine.locking import RunLock, describe_unreleased_locks
 from runbook.engine.probing import ask_once
-from runbook.model.check import CheckList, CheckStep
-from runbook.model.events import Event
-from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Plan, Snapshot
-from runbook.model.reason import HOST_LOCKED, PLACE_LOST, Reason
-from runbook.model.states import HostAnswer, HostAnswers, ProbeVerdict, StepState, answers_other_than_yes
-from runbook.model.step import Phase, RunInputs, Scope, Target
+from runbook.plan.check import CheckList, CheckStep
+from runbook.plan.events import Event
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.plan import Plan, Snapshot
+from runbook.plan.reason import HOST_LOCKED, PLACE_LOST, Reason
+from runbook.plan.states import HostAnswer, HostAnswers, ProbeVerdict, StepState, answers_other_than_yes
+from runbook.plan.step import Phase, RunInputs, Scope, Target
 
 
 class CatchUp:

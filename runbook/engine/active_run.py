@@ -14,14 +14,14 @@ from runbook.engine.locking import RunLock
 from runbook.engine.operation import Operation
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
-from runbook.model.events import Event
-from runbook.model.generation import Generation
-from runbook.model.plan import Plan, Snapshot
-from runbook.model.reason import COMMAND_FAILED
-from runbook.model.run_status import RunStatus, Trigger
-from runbook.model.states import HostAnswers, StepState, answers_other_than_yes, describe_objections
-from runbook.model.step import Phase, RunInputs, Target
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.run_history import RunHistory
+from runbook.plan.events import Event
+from runbook.plan.generation import Generation
+from runbook.plan.plan import Plan, Snapshot
+from runbook.plan.reason import COMMAND_FAILED
+from runbook.plan.run_status import RunStatus, Trigger
+from runbook.plan.states import HostAnswers, StepState, answers_other_than_yes, describe_objections
+from runbook.plan.step import Phase, RunInputs, Target
 
 RESTING_STATUSES = (RunStatus.COMPLETE, RunStatus.HALTED, RunStatus.UNVERIFIED, RunStatus.ROLLED_BACK, RunStatus.STUCK)
 """The states in which an engine ends."""

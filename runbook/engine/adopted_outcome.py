@@ -12,9 +12,9 @@ from runbook.base.errors import Halted
 from runbook.engine.active_run import ActiveRun
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.probing import ask_once
-from runbook.model.events import Event
-from runbook.model.run_status import RunStatus, Trigger
-from runbook.model.states import (
+from runbook.plan.events import Event
+from runbook.plan.run_status import RunStatus, Trigger
+from runbook.plan.states import (
     HostAnswers,
     ProbeVerdict,
     StepState,
@@ -22,7 +22,7 @@ from runbook.model.states import (
     answers_with,
     describe_objections,
 )
-from runbook.model.step import Phase, Probe, Step, Target
+from runbook.plan.step import Phase, Probe, Step, Target
 
 HOSTS_DISAGREE = "the hosts do not match the copy of the journal"
 

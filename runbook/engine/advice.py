@@ -6,12 +6,12 @@ from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from runbook.base.errors import ClosingSentences, HostLocked, NextStep
-from runbook.model.finding import Finding
-from runbook.model.reason import Reason
-from runbook.model.states import HostAnswers
-from runbook.model.step import Target
-from runbook.model.transport import Hosts
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.run_history import RunHistory
+from runbook.plan.finding import Finding
+from runbook.plan.reason import Reason
+from runbook.plan.states import HostAnswers
+from runbook.plan.step import Target
+from runbook.plan.transport import Hosts
 
 
 class Advice(Protocol):

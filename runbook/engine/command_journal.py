@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from runbook.model.events import Event
-from runbook.model.states import answer_for_failure, describe_host_cause, output_for_journal
-from runbook.model.step import Action, Command, Result, format_for_journal
-from runbook.runs.journal import Journal
+from runbook.engine.runs.journal import Journal
+from runbook.plan.events import Event
+from runbook.plan.states import answer_for_failure, describe_host_cause, output_for_journal
+from runbook.plan.step import Action, Command, Result, format_for_journal
 
 
 @dataclass(frozen=True)

@@ -9,13 +9,13 @@ from functools import cached_property
 from runbook.base.clock import Clock
 from runbook.base.errors import ClosingSentences
 from runbook.engine.advice import Advice
-from runbook.model.procedure import Procedure
-from runbook.model.states import HostAnswers
-from runbook.model.transport import RunHosts
-from runbook.runs.journal import Journal
-from runbook.runs.live_history import LiveHistory
-from runbook.runs.replicas import HostCopies
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.live_history import LiveHistory
+from runbook.engine.runs.replicas import HostCopies
+from runbook.engine.runs.run_history import RunHistory
+from runbook.plan.procedure import Procedure
+from runbook.plan.states import HostAnswers
+from runbook.plan.transport import RunHosts
 
 
 @dataclass(frozen=True)

@@ -17,15 +17,15 @@ from runbook.engine.active_run import ActiveRun
 from runbook.engine.lifecycle import StepRun, is_outage_unfinished
 from runbook.engine.locking import describe_unreleased_locks
 from runbook.engine.operation import CannotPrepareRollback
-from runbook.model.check import CheckStep
-from runbook.model.events import Event
-from runbook.model.finding import Severity
-from runbook.model.generation import OLD_DATA
-from runbook.model.reason import CHECK_FAILED, HOST_LOCKED, NOT_APPROVED, PAUSED, PREPARING_FAILED, Reason
-from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus, Trigger
-from runbook.model.states import HostAnswers, StepState, answers_other_than_yes, describe_objections, main_reason_code
-from runbook.model.step import Effect, Phase, Scope, Step
-from runbook.runs.step_logs import StepLogs
+from runbook.engine.runs.step_logs import StepLogs
+from runbook.plan.check import CheckStep
+from runbook.plan.events import Event
+from runbook.plan.finding import Severity
+from runbook.plan.generation import OLD_DATA
+from runbook.plan.reason import CHECK_FAILED, HOST_LOCKED, NOT_APPROVED, PAUSED, PREPARING_FAILED, Reason
+from runbook.plan.run_status import UNFINISHED_ROLLBACK, RunStatus, Trigger
+from runbook.plan.states import HostAnswers, StepState, answers_other_than_yes, describe_objections, main_reason_code
+from runbook.plan.step import Effect, Phase, Scope, Step
 
 
 class Engine(ActiveRun):

@@ -17,14 +17,15 @@ from runbook.engine.context import RunContext
 from runbook.engine.operation import Operation
 from runbook.engine.probing import TURN_POLL_INTERVAL, ask_if_done_or_ready, ask_once, ask_until
 from runbook.engine.recent_answers import KnownNotDone, RecentAnswers
-from runbook.model.absent_nodes import may_be_absent
-from runbook.model.check import CheckStep
-from runbook.model.command_lines import adopt_command, continuing_command
-from runbook.model.events import Event
-from runbook.model.plan import Plan
-from runbook.model.reason import ANSWERS_AGAIN, Reason
-from runbook.model.run_status import Trigger
-from runbook.model.states import (
+from runbook.engine.runs import host_records
+from runbook.plan.absent_nodes import may_be_absent
+from runbook.plan.check import CheckStep
+from runbook.plan.command_lines import adopt_command, continuing_command
+from runbook.plan.events import Event
+from runbook.plan.plan import Plan
+from runbook.plan.reason import ANSWERS_AGAIN, Reason
+from runbook.plan.run_status import Trigger
+from runbook.plan.states import (
     FINISHED,
     READY,
     HostAnswer,
@@ -34,9 +35,8 @@ from runbook.model.states import (
     answer_for_failure,
     answers_other_than_yes,
 )
-from runbook.model.step import Action, Probe, Result, RunInputs, Scope, Step, Target
-from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED, CommandRecorder
-from runbook.runs import host_records
+from runbook.plan.step import Action, Probe, Result, RunInputs, Scope, Step, Target
+from runbook.plan.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED, CommandRecorder
 
 ActionSender = Callable[[Mapping[str, Sequence[Action]], str, CommandRecorder], dict[str, Result]]
 

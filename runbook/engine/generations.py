@@ -16,10 +16,10 @@ from runbook.engine.active_run import ActiveRun
 from runbook.engine.locking import describe_unreleased_locks
 from runbook.engine.probing import ask_once
 from runbook.engine.undoing import undo_in_reverse
-from runbook.model.edits import PROTECTS
-from runbook.model.run_status import RunStatus, Trigger
-from runbook.model.states import FINISHED, HostAnswers, ProbeVerdict, StepState, answers_with, describe_objections
-from runbook.model.step import Effect, Phase
+from runbook.plan.edits import PROTECTS
+from runbook.plan.run_status import RunStatus, Trigger
+from runbook.plan.states import FINISHED, HostAnswers, ProbeVerdict, StepState, answers_with, describe_objections
+from runbook.plan.step import Effect, Phase
 
 RUN_UNCHANGED = "the run is in the same state as before the rollback; the rollback's preparation was undone"
 UNLOCKED_STATUSES = (RunStatus.COMPLETE, RunStatus.UNVERIFIED, RunStatus.ROLLED_BACK)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import contextlib
 
 from runbook.base.errors import Halted
-from runbook.model.events import Event
-from runbook.model.run_status import UNDER_WAY, RunStatus
-from runbook.runs.journal import Journal
+from runbook.engine.runs.journal import Journal
+from runbook.plan.events import Event
+from runbook.plan.run_status import UNDER_WAY, RunStatus
 
 
 def record_interruption(journal: Journal, status: RunStatus) -> None:

@@ -14,9 +14,9 @@ from typing import Any, Protocol
 
 from transitions import EventData, Machine
 
-from runbook.model.generation import RESTORED_DATA, Generation
-from runbook.model.run_status import UNDER_WAY, UNFINISHED_ROLLBACK, RunStatus, Trigger
-from runbook.model.states import (
+from runbook.plan.generation import RESTORED_DATA, Generation
+from runbook.plan.run_status import UNDER_WAY, UNFINISHED_ROLLBACK, RunStatus, Trigger
+from runbook.plan.states import (
     FINISHED,
     NOT_BEGUN,
     STEP_STATES,
@@ -25,7 +25,7 @@ from runbook.model.states import (
     StepState,
     describe_objections,
 )
-from runbook.model.step import Phase, Scope, Step
+from runbook.plan.step import Phase, Scope, Step
 
 logging.getLogger("transitions").setLevel(logging.ERROR)  # the journal has every transition
 

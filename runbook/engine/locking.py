@@ -8,9 +8,9 @@ from runbook.base.errors import HostLocked, NextStep
 from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.probing import ask_once
-from runbook.model.reason import HOST_LOCKED, Reason
-from runbook.model.states import HostAnswers, StepState, answers_other_than_yes
-from runbook.model.step import Target
+from runbook.plan.reason import HOST_LOCKED, Reason
+from runbook.plan.states import HostAnswers, StepState, answers_other_than_yes
+from runbook.plan.step import Target
 
 
 class RunLock:

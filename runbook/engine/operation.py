@@ -7,11 +7,11 @@ from typing import Protocol
 
 from runbook.base.errors import Halted, NextStep
 from runbook.engine.lifecycle import StepRunner
-from runbook.model.check import CheckList, CheckStep
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan, Snapshot
-from runbook.model.states import HostAnswers
-from runbook.model.step import Action, RunInputs, Step, Target
+from runbook.plan.check import CheckList, CheckStep
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan, Snapshot
+from runbook.plan.states import HostAnswers
+from runbook.plan.step import Action, RunInputs, Step, Target
 
 
 class Checks(Protocol):

@@ -9,11 +9,11 @@ from functools import partial
 
 from runbook.base.clock import Clock
 from runbook.base.debug_log import logger
-from runbook.model.states import YES, HostAnswer, judge_answer
-from runbook.model.step import EMPTY_PROBE, Command, Probe, Question, Result
-from runbook.model.time_limit import TIMED_OUT, describe_timeout, setting_of
-from runbook.model.timeouts import with_longer_timeout
-from runbook.model.transport import Hosts
+from runbook.plan.states import YES, HostAnswer, judge_answer
+from runbook.plan.step import EMPTY_PROBE, Command, Probe, Question, Result
+from runbook.plan.time_limit import TIMED_OUT, describe_timeout, setting_of
+from runbook.plan.timeouts import with_longer_timeout
+from runbook.plan.transport import Hosts
 
 POLL_INTERVAL = 0.2
 """Seconds between two rounds of questions while waiting."""

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.clock import Clock
-from runbook.model.step import Command, Probe, Step
+from runbook.plan.step import Command, Probe, Step
 
 ANSWER_LIFETIME = 2.0
 """Seconds for which an answer counts, if no command has run since."""

@@ -8,16 +8,16 @@ from typing import Protocol
 from runbook.base.clock import Clock
 from runbook.base.errors import ClosingSentences
 from runbook.engine.executor import Executor
-from runbook.model.generation import Generation
-from runbook.model.plan import Plan, Snapshot
-from runbook.model.procedure import Procedure
-from runbook.model.run_status import RunStatus
-from runbook.model.states import HostAnswers, StepState
-from runbook.model.step import RunInputs, Step
-from runbook.model.transport import RunHosts
-from runbook.runs.journal import Journal
-from runbook.runs.replicas import HostCopies
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.replicas import HostCopies
+from runbook.engine.runs.run_history import RunHistory
+from runbook.plan.generation import Generation
+from runbook.plan.plan import Plan, Snapshot
+from runbook.plan.procedure import Procedure
+from runbook.plan.run_status import RunStatus
+from runbook.plan.states import HostAnswers, StepState
+from runbook.plan.step import RunInputs, Step
+from runbook.plan.transport import RunHosts
 
 
 class StepProgress(Protocol):

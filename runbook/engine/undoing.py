@@ -10,10 +10,10 @@ from runbook.base.pasting import as_root_on
 from runbook.engine.active_run import ActiveRun
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.probing import ask_once
-from runbook.model.events import Event
-from runbook.model.run_status import RunStatus
-from runbook.model.states import HostAnswers, ProbeVerdict, StepState, answers_with, describe_objections
-from runbook.model.step import Phase, Probe, Scope, Target
+from runbook.plan.events import Event
+from runbook.plan.run_status import RunStatus
+from runbook.plan.states import HostAnswers, ProbeVerdict, StepState, answers_with, describe_objections
+from runbook.plan.step import Phase, Probe, Scope, Target
 
 
 class UndoGuard(NamedTuple):

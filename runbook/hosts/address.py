@@ -7,10 +7,10 @@ import os
 from dataclasses import asdict, dataclass, field, replace
 
 from runbook.base.ip_versions import with_port
-from runbook.model.plan import Node, RepairPlan, RestorePlan, Ssh
-from runbook.model.step import RunInputs, Target
-from runbook.model.time_limit import DEFAULT_COMMAND_TIMEOUT
-from runbook.model.transport import NODE_FILE
+from runbook.plan.plan import Node, RepairPlan, RestorePlan, Ssh
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.time_limit import DEFAULT_COMMAND_TIMEOUT
+from runbook.plan.transport import NODE_FILE
 
 HOST_OPTION = "--host"
 """The option that names a host if there is no plan. Its target has no snapshot."""

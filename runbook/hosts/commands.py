@@ -10,11 +10,11 @@ from runbook.base.pasting import format_command, format_word
 from runbook.hosts import container_runtime
 from runbook.hosts.known_hosts import known_hosts_option
 from runbook.hosts.sudo_logins import wants_password
-from runbook.model.known_answers import YES_OR_NO, KnownAnswers
-from runbook.model.login_options import effective_login
-from runbook.model.plan import Node, Ssh, Worker
-from runbook.model.services import API_SERVER, ETCD
-from runbook.model.step import Command, Target
+from runbook.plan.known_answers import YES_OR_NO, KnownAnswers
+from runbook.plan.login_options import effective_login
+from runbook.plan.plan import Node, Ssh, Worker
+from runbook.plan.services import API_SERVER, ETCD
+from runbook.plan.step import Command, Target
 
 QUERY_TIMEOUT = 20.0
 """Seconds for a query that a healthy host answers at once."""

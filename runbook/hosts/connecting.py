@@ -14,12 +14,12 @@ from runbook.hosts.address import Address
 from runbook.hosts.login_errors import Unreachable
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import look_up_settings
-from runbook.model.check_ids import LOCAL_FILES
-from runbook.model.command_lines import adopt_command
-from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Node, Plan, RestorePlan, Worker
-from runbook.model.step import RunInputs, Target
-from runbook.model.transport import Claim, RunHosts
+from runbook.plan.check_ids import LOCAL_FILES
+from runbook.plan.command_lines import adopt_command
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.plan import Node, Plan, RestorePlan, Worker
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.transport import Claim, RunHosts
 
 
 @dataclass(frozen=True)

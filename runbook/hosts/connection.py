@@ -25,8 +25,8 @@ from runbook.hosts.ssh_channel import SshChannel
 from runbook.hosts.ssh_master import ControlMaster
 from runbook.hosts.traffic import UploadProgress, seconds_since_received
 from runbook.hosts.transport_choice import why_ssh_is_needed
-from runbook.model.step import Command
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.step import Command
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 if TYPE_CHECKING:
     import paramiko

@@ -10,7 +10,7 @@ import shlex
 from runbook.base.shell import SETTING
 from runbook.hosts.address import Address
 from runbook.hosts.scripts import RUNTIME
-from runbook.model.plan import Node, Worker
+from runbook.plan.plan import Node, Worker
 
 FIND_ENDPOINT_SCRIPT = f"{{ {SETTING}{RUNTIME}}} </dev/null\n"
 """The first text for a new shell. All its scripts inherit the variables."""

@@ -14,7 +14,7 @@ from runbook.base.untrusted import parse_digits
 from runbook.hosts import remote_command
 from runbook.hosts.connection import Link
 from runbook.hosts.traffic import UploadProgress
-from runbook.model.step import Command
+from runbook.plan.step import Command
 
 FIRST_DELAY = 2.0
 """Seconds before the first look. A short command causes no second login."""

@@ -8,7 +8,7 @@ from runbook.hosts import remote_script
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.hosts.settings import explicit_user, look_up_settings
-from runbook.model.login_options import CHOSEN_USERS
+from runbook.plan.login_options import CHOSEN_USERS
 
 
 def is_user_certain(address: Address) -> bool:

@@ -12,7 +12,7 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from runbook.base.errors import NextStep, Refused
-from runbook.model.plan import Node, Plan, Worker
+from runbook.plan.plan import Node, Plan, Worker
 
 DEMO_VARIABLE = "RUNBOOK_DEMO"
 _EXIT_STEP = NextStep("exit", "leaves the demo, and removes its hosts")

@@ -8,10 +8,10 @@ from dataclasses import replace
 
 from runbook.hosts import remote_command, scripts
 from runbook.hosts.connection import Link
-from runbook.model.host_fault import FileSystem, describe_host_fault, may_be_disk_fault
-from runbook.model.plan import Node
-from runbook.model.step import Command, Result, Target
-from runbook.model.transport import REFUSALS
+from runbook.plan.host_fault import FileSystem, describe_host_fault, may_be_disk_fault
+from runbook.plan.plan import Node
+from runbook.plan.step import Command, Result, Target
+from runbook.plan.transport import REFUSALS
 
 QUERY_TIMEOUT = 3.0
 """Seconds for the question. The outage may be running, and a broken disk does not answer."""

@@ -20,7 +20,7 @@ from runbook.hosts.login_errors import GCM_CIPHERS, NeedsSsh, Retry, Unreachable
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import environment
 from runbook.hosts.transport_choice import can_use_other_method
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 USER_TIMEOUT_MS = 5000
 """Milliseconds that sent data may stay unacknowledged before the kernel ends the connection."""

@@ -11,10 +11,10 @@ from runbook.hosts import this_machine
 from runbook.hosts.address import Address
 from runbook.hosts.login_errors import Unreachable
 from runbook.hosts.settings import explicit_user, local_user, look_up_settings
-from runbook.model.durations import MAX_WAIT_SECONDS
-from runbook.model.login_options import HostArgument, LoginOptions, find_plan_node
-from runbook.model.plan import Node, Paths, Plan, Ssh
-from runbook.model.step import RunInputs, Target
+from runbook.plan.durations import MAX_WAIT_SECONDS
+from runbook.plan.login_options import HostArgument, LoginOptions, find_plan_node
+from runbook.plan.plan import Node, Paths, Plan, Ssh
+from runbook.plan.step import RunInputs, Target
 
 HOST_AND_PORT = re.compile(
     r"(?:\[(?P<bracketed>[^\[\]]+)\]|(?P<name>[^-:\[\]][^:\[\]]*))(?::(?P<port>[1-9][0-9]{0,4}))?"

@@ -17,7 +17,7 @@ from runbook.base.text import visible
 from runbook.hosts.known_hosts import does_encoding_hide_entry
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.route import Hop
-from runbook.model.trouble import FINGERPRINTS_COMMAND, HostFailure, HostFailureCause
+from runbook.plan.trouble import FINGERPRINTS_COMMAND, HostFailure, HostFailureCause
 
 ANSWER_TIMEOUT = 600.0
 """Seconds for the answer. The person may have to open the host's console first."""

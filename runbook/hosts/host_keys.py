@@ -9,7 +9,7 @@ from runbook.base.pasting import format_command, format_word
 from runbook.base.sshsig import blob_fingerprint
 from runbook.hosts.known_hosts import AUTHORITY, does_encoding_hide_entry, known_hosts_option
 from runbook.hosts.route import Hop
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 
 def manual_login_command(hop: Hop, command: str = "true", *options: str) -> str:

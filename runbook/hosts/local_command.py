@@ -11,9 +11,9 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from runbook.model.step import Command, Result
-from runbook.model.step_output import GAP, KEPT_BYTES, decode_recent
-from runbook.model.time_limit import TIMED_OUT
+from runbook.plan.step import Command, Result
+from runbook.plan.step_output import GAP, KEPT_BYTES, decode_recent
+from runbook.plan.time_limit import TIMED_OUT
 
 NOT_STARTED = 126
 _POLL_INTERVAL = 0.05

@@ -12,8 +12,8 @@ lazy import paramiko
 from runbook.base.text import printable
 from runbook.hosts.address import Address
 from runbook.hosts.known_hosts import is_private_key
-from runbook.model.time_limit import CONNECT_TIMEOUT_SETTING, TimeLimit, describe_limit
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.time_limit import CONNECT_TIMEOUT_SETTING, TimeLimit, describe_limit
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 GCM_CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com")
 """The fastest ciphers, which both clients prefer."""

@@ -28,12 +28,12 @@ from runbook.hosts import (
 from runbook.hosts.address import Address
 from runbook.hosts.connection import MAX_JUMP_LOGINS, Link, keep_open, link_to, start_connecting
 from runbook.hosts.default_user import is_user_certain
-from runbook.model.plan import Worker
-from runbook.model.sequels import fill_upload
-from runbook.model.step import Action, Command, Result, Target, Upload
-from runbook.model.timeouts import with_scaled_limit
-from runbook.model.transport import Claim, CommandRecorder, FileChunk
-from runbook.model.workers import MAX_PARALLEL_WORKERS
+from runbook.plan.plan import Worker
+from runbook.plan.sequels import fill_upload
+from runbook.plan.step import Action, Command, Result, Target, Upload
+from runbook.plan.timeouts import with_scaled_limit
+from runbook.plan.transport import Claim, CommandRecorder, FileChunk
+from runbook.plan.workers import MAX_PARALLEL_WORKERS
 
 JOURNAL_COPY_TIMEOUT = 15.0
 """Time limit for writing a copy of the journal on a host, in seconds."""

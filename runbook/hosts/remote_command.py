@@ -16,11 +16,11 @@ from runbook.hosts import remote_script
 from runbook.hosts.connection import Link
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.session import ExitedEarly, Frame, HostLost, HostSilent, Session, SessionFactory
-from runbook.model.step import Action, Command, LocatedProgram, Result, format_for_journal
-from runbook.model.step_output import decode_recent, make_safe
-from runbook.model.time_limit import TIMED_OUT, describe_timeout
-from runbook.model.timeouts import scale_limit, with_scaled_limit
-from runbook.model.trouble import HostFailure, HostFailureCause, sudo_remedy
+from runbook.plan.step import Action, Command, LocatedProgram, Result, format_for_journal
+from runbook.plan.step_output import decode_recent, make_safe
+from runbook.plan.time_limit import TIMED_OUT, describe_timeout
+from runbook.plan.timeouts import scale_limit, with_scaled_limit
+from runbook.plan.trouble import HostFailure, HostFailureCause, sudo_remedy
 
 MAX_OUTPUT_BYTES = 4 * 1024 * 1024
 """Bytes kept of a read-only command's output, and of its errors."""

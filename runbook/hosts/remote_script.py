@@ -38,9 +38,9 @@ from runbook.hosts.scripts import (
     STEP_RUNNER,
 )
 from runbook.hosts.stream_cipher import public_key
-from runbook.model.step import Command
-from runbook.model.step_output import GAP, KEPT_BYTES, RECENT_BYTES
-from runbook.model.transport import HOST_LOCK_PATH, Claim, FileChunk
+from runbook.plan.step import Command
+from runbook.plan.step_output import GAP, KEPT_BYTES, RECENT_BYTES
+from runbook.plan.transport import HOST_LOCK_PATH, Claim, FileChunk
 
 TAIL_BYTES = 64 * 1024
 """Bytes of a changing command's output and errors that are sent back. The full output stays on the host."""

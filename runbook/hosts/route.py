@@ -13,8 +13,8 @@ from runbook.hosts.address import Address
 from runbook.hosts.known_hosts import KnownKeys, read_known_keys
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.settings import Settings, look_up_settings
-from runbook.model.plan import Ssh
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.plan import Ssh
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 PLACEHOLDER_PROXY = "true"
 """Stands for the ``ProxyCommand`` of a host behind a jump host while its settings are looked up."""

@@ -20,8 +20,8 @@ from runbook.hosts.framing import StreamSplitter
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.ssh_channel import SshChannel
 from runbook.hosts.stream_cipher import StreamCipher
-from runbook.model.time_limit import describe_limit
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.time_limit import describe_limit
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 POLL_INTERVAL = 2.0
 MAX_STDERR_BYTES = 4 * 1024 * 1024

@@ -19,7 +19,7 @@ from runbook.base.text import duration
 from runbook.hosts import private_directory, ssh_config
 from runbook.hosts.address import Address
 from runbook.hosts.login_errors import Retry, Unreachable, stderr_summary
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 Values = Mapping[str, Sequence[str]]
 

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from runbook.base.shell import load
 from runbook.base.untrusted import CUT_MARK, decode_base64
 from runbook.hosts import scripts
-from runbook.model.step import Command, Result
-from runbook.model.transport import Hosts
+from runbook.plan.step import Command, Result
+from runbook.plan.transport import Hosts
 
 PIECE = load(scripts.__file__, "read_piece", "small_files.PIECE")
 """Arguments: run directory, file, first byte, number of bytes. Read-only. The size of one answer is limited."""

@@ -10,7 +10,7 @@ from runbook.hosts import host_keys, login_errors, prompts
 from runbook.hosts.identities import NEEDS_PASSPHRASE, has_locked_key
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.route import Hop
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 _OFFERED_KEY = re.compile(r"the (\S+) key sent by the remote host is\s+(\S+?)\.?$", re.MULTILINE)
 _CONNECT_FAILED = re.compile(r"connect to host \S+ port \d+: (.*)")

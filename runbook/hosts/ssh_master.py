@@ -30,7 +30,7 @@ from runbook.hosts import (
 )
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.route import Hop
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 MASTERS_VARIABLE = "RUNBOOK_SSH_MASTERS"
 """The variable that tells a child process of runbook where its parent's masters are."""

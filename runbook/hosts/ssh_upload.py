@@ -19,8 +19,8 @@ from runbook.hosts.route import find_route
 from runbook.hosts.session import ExitedEarly, Frame, HostLost, Session
 from runbook.hosts.ssh_channel import SshChannel
 from runbook.hosts.upload import Delivery, LocalFile, deliver
-from runbook.model.step import Result
-from runbook.model.trouble import HostFailure
+from runbook.plan.step import Result
+from runbook.plan.trouble import HostFailure
 
 
 def deliver_with_ssh(link: Link, delivery: Delivery, stop: threading.Event) -> Result | None:

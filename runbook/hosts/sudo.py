@@ -18,7 +18,7 @@ from runbook.hosts.channel import Channel
 from runbook.hosts.login_errors import Retry, Unreachable, stderr_summary
 from runbook.hosts.remote_script import SUDO_PREFIX
 from runbook.hosts.settings import local_user
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 PROMPT_MARKER = "runbook-sudo-asks"
 PASSED_MARKER = "runbook-sudo-passed"

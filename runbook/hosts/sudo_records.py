@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from runbook.base import terminal
 from runbook.base.text import listed
 from runbook.hosts.address import Address
-from runbook.model.plan import Node
+from runbook.plan.plan import Node
 
 REMEDY = (
     "install OpenSSL 1.1.1 or later there; or log in as root, or exempt the login from `log_input` and `log_output` "

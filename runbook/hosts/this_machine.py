@@ -8,7 +8,7 @@ import socket
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from runbook.model.plan import Node, Worker
+from runbook.plan.plan import Node, Worker
 
 ROOT = Path("/")
 CONTROL_PLANE_PATHS = (

@@ -29,9 +29,9 @@ from runbook.hosts.login_errors import Unreachable
 from runbook.hosts.remote_command import DetachedCommand, new_nonce
 from runbook.hosts.session import ExitedEarly, HostLost, Session, SessionFactory
 from runbook.hosts.traffic import UploadProgress
-from runbook.model.step import Result
-from runbook.model.transport import Claim
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.step import Result
+from runbook.plan.transport import Claim
+from runbook.plan.trouble import HostFailure, HostFailureCause
 
 MAX_INLINE_BYTES = 64 * 1024
 """Texts up to this size are sent inside the script, which saves a round trip."""

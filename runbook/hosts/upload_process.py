@@ -13,7 +13,7 @@ from dataclasses import asdict
 
 from runbook.hosts.connection import Link
 from runbook.hosts.upload import Delivery, deliver
-from runbook.model.step import Result
+from runbook.plan.step import Result
 
 PROGRESS_INTERVAL = 0.5
 """Seconds between two lines with the progress."""

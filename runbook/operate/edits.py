@@ -13,21 +13,21 @@ from dataclasses import replace
 from runbook.base.debug_log import logger
 from runbook.base.errors import RunbookError
 from runbook.base.untrusted import parse_digits
-from runbook.checks.edit_choice import choose_edits_for
-from runbook.cluster.commands import path_in_generation_dir
-from runbook.comparison.protection.transactions import PackedEdits
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
+from runbook.engine.runs.entries import CheckResult, StepChange, entry_of
 from runbook.hosts.commands import read_only_command
+from runbook.hosts.programs.commands import path_in_generation_dir
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.disks import HostDisk
-from runbook.model import check_ids
-from runbook.model.edits import NO_EDITS, UNWRITTEN_FILE, ChosenEdits
-from runbook.model.events import Event
-from runbook.model.states import FINISHED
-from runbook.model.step import Action, Effect, Step, Upload
 from runbook.operate.snapshots.run_snapshot import open_run_snapshot
-from runbook.runs.entries import CheckResult, StepChange, entry_of
+from runbook.plan import check_ids
+from runbook.plan.edits import NO_EDITS, UNWRITTEN_FILE, ChosenEdits
+from runbook.plan.events import Event
+from runbook.plan.states import FINISHED
+from runbook.plan.step import Action, Effect, Step, Upload
+from runbook.restore.checks.edit_choice import choose_edits_for
+from runbook.snapshots.comparison.protection.transactions import PackedEdits
+from runbook.snapshots.members.recovery.disks import HostDisk
 
 
 def choose_from_hosts(run: RunHandle) -> PackedEdits:

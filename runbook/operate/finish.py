@@ -9,26 +9,26 @@ from dataclasses import dataclass
 from runbook.base.errors import RunbookError, UsageError
 from runbook.base.layout import Screen
 from runbook.base.text import listed, visible
-from runbook.guidance import explanation, own_steps
-from runbook.model.events import Event
-from runbook.model.kept_files import KeepReason, Verdict, explain
-from runbook.model.plan import Plan
-from runbook.model.run_status import RunStatus
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.run_history import RunHistory
 from runbook.operate import preconditions
+from runbook.operate.advice import explanation, own_steps
+from runbook.operate.approved_plan import load_plan_and_inputs
+from runbook.operate.before_the_run import had_no_data, has_no_way_back
 from runbook.operate.consent.prompt import name_cluster_and_run
 from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
+from runbook.operate.registry import extension_of
+from runbook.operate.replay import replay
 from runbook.operate.session import Session, open_engine
+from runbook.operate.view.progress.listener import ProgressView
 from runbook.operate.wrap_up import discarding, only_copies, replaced_run
 from runbook.operate.wrap_up.ended_elsewhere import close_if_ended_elsewhere
-from runbook.procedures.registry import extension_of
-from runbook.procedures.replay import replay
-from runbook.runs import directory as runs
-from runbook.runs.approved_plan import load_plan_and_inputs
-from runbook.runs.before_the_run import had_no_data, has_no_way_back
-from runbook.runs.journal import Journal
-from runbook.runs.run_history import RunHistory
-from runbook.view.progress.listener import ProgressView
+from runbook.plan.events import Event
+from runbook.plan.kept_files import KeepReason, Verdict, explain
+from runbook.plan.plan import Plan
+from runbook.plan.run_status import RunStatus
 
 UNDO_FIRST = (
     "The run's files may have the last copy of objects that were deleted before this run. "

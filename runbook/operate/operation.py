@@ -7,22 +7,12 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from runbook.base.errors import Halted
-from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
-from runbook.comparison.protection.transactions import PackedEdits
 from runbook.engine.lifecycle import StepRunner
 from runbook.engine.operation import Operation
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
+from runbook.engine.runs.grown_bump import with_grown_bump
 from runbook.hosts.local_command import run_locally
-from runbook.model.check import CheckStep
-from runbook.model.edits import NO_EDITS
-from runbook.model.events import Event
-from runbook.model.finding import Finding
-from runbook.model.generation import GenerationOptions
-from runbook.model.plan import Snapshot
-from runbook.model.states import NOT_BEGUN, HostAnswers, answers_other_than_yes
-from runbook.model.step import Action, Command, Effect, Phase, Result, Step, Target
-from runbook.model.workers import workers_beyond_limit
 from runbook.operate.consent import newer_writes, revival
 from runbook.operate.consent.checking import RunChecks, record_findings
 from runbook.operate.consent.guard import Guard
@@ -38,8 +28,18 @@ from runbook.operate.snapshots.node_copy import relay_uploads
 from runbook.operate.snapshots.run_supply import SnapshotSupply
 from runbook.operate.wrap_up import removal
 from runbook.operate.wrap_up.loss_count import LossCounter
-from runbook.procedures.own_steps import PlanStep
-from runbook.runs.grown_bump import with_grown_bump
+from runbook.plan.check import CheckStep
+from runbook.plan.edits import NO_EDITS
+from runbook.plan.events import Event
+from runbook.plan.finding import Finding
+from runbook.plan.generation import GenerationOptions
+from runbook.plan.plan import Snapshot
+from runbook.plan.states import NOT_BEGUN, HostAnswers, answers_other_than_yes
+from runbook.plan.step import Action, Command, Effect, Phase, Result, Step, Target
+from runbook.plan.workers import workers_beyond_limit
+from runbook.restore.checks.preflight.snapshot_integrity import snapshot_sha256_from
+from runbook.restore.own_steps import PlanStep
+from runbook.snapshots.comparison.protection.transactions import PackedEdits
 
 
 @dataclass(frozen=True)

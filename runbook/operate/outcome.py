@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.preconditions import NoWork
-from runbook.runs.run_history import RunHistory
 
 
 @dataclass(frozen=True)

@@ -16,13 +16,13 @@ from enum import StrEnum
 from runbook import __version__
 from runbook.base import formats
 from runbook.base.errors import NextStep, UsageError, with_typed_options
-from runbook.guidance import next_steps, repairs, run_commands
-from runbook.model.absent_nodes import require_all_fresh_hosts
-from runbook.model.generation import OLD_DATA, RESTORED_DATA
-from runbook.model.run_status import ROLLBACK_STATUSES, UNFINISHED_ROLLBACK, RunStatus
-from runbook.runs import migrations, program_source
-from runbook.runs.entries import EngineStart
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs import migrations, program_source
+from runbook.engine.runs.entries import EngineStart
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.advice import next_steps, repairs, run_commands
+from runbook.plan.absent_nodes import require_all_fresh_hosts
+from runbook.plan.generation import OLD_DATA, RESTORED_DATA
+from runbook.plan.run_status import ROLLBACK_STATUSES, UNFINISHED_ROLLBACK, RunStatus
 
 _STATUS_WORDING = {
     RunStatus.OUTAGE: "in the outage",

@@ -11,12 +11,13 @@ from runbook.base import terminal
 from runbook.base.errors import RepeatCommand, RunbookError
 from runbook.base.pasting import format_word
 from runbook.base.text import listed
-from runbook.guidance.ignored_checks import OPTION, require_ignorable
-from runbook.model.events import Event
-from runbook.model.own_step import SKIPPED_STEPS
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs, Silences
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs import local_checks
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.run_history import RunHistory
 from runbook.operate import preconditions
+from runbook.operate.advice.ignored_checks import OPTION, require_ignorable
+from runbook.operate.approved_plan import load_plan_and_inputs, try_load_plan
 from runbook.operate.consent.assessment import ask_before_continuing
 from runbook.operate.consent.prompt import Consent
 from runbook.operate.nodes import changed_manifests
@@ -28,17 +29,16 @@ from runbook.operate.own_steps.step_options import (
     require_step_edits_allowed,
     resolve_skipped_steps,
 )
+from runbook.operate.registry import extension_of, procedure_of_run
+from runbook.operate.replay import replay, replay_run
 from runbook.operate.saved_settings import apply_settings_file, save_settings
 from runbook.operate.session import Session, open_engine
 from runbook.operate.snapshots.run_supply import SnapshotSupply
-from runbook.procedures.registry import extension_of, procedure_of_run
-from runbook.procedures.replay import replay, replay_run
-from runbook.runs import directory as runs
-from runbook.runs import local_checks
-from runbook.runs.approved_plan import load_plan_and_inputs, try_load_plan
-from runbook.runs.journal import Journal
-from runbook.runs.run_history import RunHistory
-from runbook.view.progress.listener import ProgressView
+from runbook.operate.view.progress.listener import ProgressView
+from runbook.plan.events import Event
+from runbook.plan.own_step import SKIPPED_STEPS
+from runbook.plan.plan import Plan
+from runbook.plan.step import RunInputs, Silences
 
 
 @dataclass(frozen=True)

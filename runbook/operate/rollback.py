@@ -11,17 +11,16 @@ from runbook.base.errors import RepeatCommand, UsageError
 from runbook.base.layout import Screen
 from runbook.base.text import listed
 from runbook.base.untrusted import short_repr
-from runbook.checks.preflight import cluster_api
-from runbook.cluster.cluster_api import clusters_in_findings
 from runbook.engine.engine import Engine
-from runbook.guidance import own_steps
-from runbook.guidance.ignored_checks import OPTION, require_ignorable
-from runbook.model.events import Event
-from runbook.model.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs
-from runbook.model.transport import Hosts
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs import local_checks
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.run_history import RunHistory
+from runbook.hosts.programs.cluster_api import clusters_in_findings
 from runbook.operate import preconditions
+from runbook.operate.advice import own_steps
+from runbook.operate.advice.ignored_checks import OPTION, require_ignorable
+from runbook.operate.approved_plan import load_plan_and_inputs
 from runbook.operate.consent.assessment import ask_before_continuing, connect_and_assess
 from runbook.operate.consent.discarded_writes import assess_rollback
 from runbook.operate.consent.prompt import Assessment, Consent, name_cluster_and_run
@@ -29,16 +28,17 @@ from runbook.operate.nodes import changed_manifests
 from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
 from runbook.operate.own_steps import script_directory
+from runbook.operate.replay import replay
 from runbook.operate.session import Session, open_engine
+from runbook.operate.view.progress.listener import ProgressView
 from runbook.operate.wrap_up import replaced_run
-from runbook.procedures.replay import replay
-from runbook.runs import directory as runs
-from runbook.runs import local_checks
-from runbook.runs.approved_plan import load_plan_and_inputs
-from runbook.runs.journal import Journal
-from runbook.runs.run_history import RunHistory
-from runbook.stores.copying import shared_copy
-from runbook.view.progress.listener import ProgressView
+from runbook.plan.events import Event
+from runbook.plan.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
+from runbook.plan.plan import Plan
+from runbook.plan.step import RunInputs
+from runbook.plan.transport import Hosts
+from runbook.restore.checks.preflight import cluster_api
+from runbook.snapshots.stores.copying import shared_copy
 
 EMPTY_MACHINES_QUESTION = """End the restored cluster, and empty the new machines?
 There is no other control plane to go back to.

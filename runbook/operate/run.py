@@ -9,13 +9,9 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import Refused
-from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
-from runbook.guidance.findings import blocking_groups
+from runbook.engine.runs import directory as runs
 from runbook.hosts.connecting import host_connector
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan
-from runbook.model.step import Silences
-from runbook.model.transport import READ_ONLY_CLAIM
+from runbook.operate.advice.findings import blocking_groups
 from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.consent.prompt import Assessment, Consent
 from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
@@ -24,20 +20,24 @@ from runbook.operate.outcome import Finished, NoRunNeeded
 from runbook.operate.planning import approval
 from runbook.operate.planning.preflight import advice_without_silent_nodes, require_login_files, run_first_checks
 from runbook.operate.planning.run_inputs import fill_in_checksums, is_sha256_deferred
+from runbook.operate.registry import extension_of
+from runbook.operate.replay import replay
 from runbook.operate.run_header import build_header
 from runbook.operate.session import Session, open_engine
 from runbook.operate.snapshots import point_in_time_copy, snapshot_supply
+from runbook.operate.view.preview import question as question_view
+from runbook.operate.view.preview import repair as repair_view
 from runbook.operate.wrap_up.loss_count import write_salvage_list
-from runbook.procedures.registry import extension_of
-from runbook.procedures.replay import replay
-from runbook.runs import directory as runs
-from runbook.view.preview import question as question_view
-from runbook.view.preview import repair as repair_view
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan
+from runbook.plan.step import Silences
+from runbook.plan.transport import READ_ONLY_CLAIM
+from runbook.restore.checks.preflight.snapshot_integrity import snapshot_sha256_from
 
 if TYPE_CHECKING:
     from runbook.engine.engine import Engine
     from runbook.operate.planning.prepare import PreparedRun
-    from runbook.view.progress.listener import ProgressView
+    from runbook.operate.view.progress.listener import ProgressView
 
 
 def start_run(

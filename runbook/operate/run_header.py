@@ -6,18 +6,8 @@ from typing import Any
 
 from runbook import __version__
 from runbook.base.plain_data import to_plain
-from runbook.model.edits import PROTECTS
-from runbook.model.plan import Plan, RestorePlan
-from runbook.model.plan_digest import plan_digest
-from runbook.model.procedure import IDLE_STEPS, Procedure
-from runbook.model.repairs import repairs_for_journal
-from runbook.model.stakes import Stakes
-from runbook.model.step import RunInputs
-from runbook.operate.planning import digest
-from runbook.operate.planning.prepare import PreparedRun
-from runbook.runs import program_source
-from runbook.runs.journalled_stakes import ACCEPTED_STAKES_KEY
-from runbook.runs.run_history import (
+from runbook.engine.runs import program_source
+from runbook.engine.runs.run_history import (
     EXCLUDED_NODES_FIELD,
     IGNORED_CHECKS,
     OWN_STORE,
@@ -27,6 +17,16 @@ from runbook.runs.run_history import (
     SNAPSHOT_STAMP,
     STORE_SNAPSHOT_URL_FIELD,
 )
+from runbook.operate.journalled_stakes import ACCEPTED_STAKES_KEY
+from runbook.operate.planning import digest
+from runbook.operate.planning.prepare import PreparedRun
+from runbook.plan.edits import PROTECTS
+from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.plan_digest import plan_digest
+from runbook.plan.procedure import IDLE_STEPS, Procedure
+from runbook.plan.repairs import repairs_for_journal
+from runbook.plan.stakes import Stakes
+from runbook.plan.step import RunInputs
 
 
 def build_header(

@@ -4,16 +4,16 @@ import hashlib
 from pathlib import Path
 
 from runbook.base.files import replace_file
-from runbook.model.events import Event
-from runbook.model.plan import Plan
-from runbook.planfile import load as planfile
-from runbook.planfile import snapshot_option
-from runbook.runs import directory as runs
-from runbook.runs import local_checks
-from runbook.runs.approved_plan import with_journalled_source, with_settings
-from runbook.runs.grown_bump import with_grown_bump
-from runbook.runs.journal import Journal
-from runbook.runs.run_history import SNAPSHOT_GIVEN, RunHistory
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs import local_checks
+from runbook.engine.runs.grown_bump import with_grown_bump
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.run_history import SNAPSHOT_GIVEN, RunHistory
+from runbook.operate.approved_plan import with_journalled_source, with_settings
+from runbook.plan.events import Event
+from runbook.plan.file import load as planfile
+from runbook.plan.file import snapshot_option
+from runbook.plan.plan import Plan
 
 
 def apply_settings_file(plan: Plan, file: Path, history: RunHistory) -> Plan:

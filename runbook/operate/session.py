@@ -27,42 +27,42 @@ from runbook.base.redaction import redact
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
 from runbook.engine.interruption import record_interruption
-from runbook.guidance import findings, next_steps
-from runbook.guidance.engine_advice import EngineAdvice
-from runbook.guidance.past_checks import add_ways_past_checks
-from runbook.guidance.run_commands import new_run_command
+from runbook.engine.runs import crash_log, program_source, silent_hosts
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs.directory import Run
+from runbook.engine.runs.entries import CheckResult
+from runbook.engine.runs.journal import Journal, Line
+from runbook.engine.runs.replicas import HostCopies
+from runbook.engine.runs.run_history import IGNORED_CHECKS, RunHistory
 from runbook.hosts import traffic
 from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.hosts.parallel import SshHosts
-from runbook.model.command_lines import run_command
-from runbook.model.events import Event
-from runbook.model.plan import Plan
-from runbook.model.procedure import Procedure
-from runbook.model.run_status import RunStatus
-from runbook.model.step import RunInputs
-from runbook.model.transport import Claim
+from runbook.operate.advice import findings, next_steps
+from runbook.operate.advice.engine_advice import EngineAdvice
+from runbook.operate.advice.past_checks import add_ways_past_checks
+from runbook.operate.advice.run_commands import new_run_command
 from runbook.operate.nodes.absent_hosts import declare_absent
 from runbook.operate.operation import EtcdOperation, ResponderChoices
 from runbook.operate.own_steps.step_runner import report_own_step_undos
+from runbook.operate.registry import extension_of, procedure_of_run
+from runbook.operate.replay import replay
 from runbook.operate.run_header import describe_this_build
 from runbook.operate.snapshots import point_in_time_copy
 from runbook.operate.snapshots.run_supply import SnapshotSupply
+from runbook.operate.view.notify.notifier import Notifier
+from runbook.operate.view.progress.listener import ProgressView, RunStart, WatchedHosts
+from runbook.operate.view.progress.relay import Relay
+from runbook.operate.view.report import aftercare
 from runbook.operate.wrap_up import regrow_plan
 from runbook.operate.wrap_up.updated_plans import write_updated_copies
-from runbook.planfile import load as planfile
-from runbook.procedures.registry import extension_of, procedure_of_run
-from runbook.procedures.replay import replay
-from runbook.runs import crash_log, program_source, silent_hosts
-from runbook.runs import directory as runs
-from runbook.runs.directory import Run
-from runbook.runs.entries import CheckResult
-from runbook.runs.journal import Journal, Line
-from runbook.runs.replicas import HostCopies
-from runbook.runs.run_history import IGNORED_CHECKS, RunHistory
-from runbook.view.notify.notifier import Notifier
-from runbook.view.progress.listener import ProgressView, RunStart, WatchedHosts
-from runbook.view.progress.relay import Relay
-from runbook.view.report import aftercare
+from runbook.plan.command_lines import run_command
+from runbook.plan.events import Event
+from runbook.plan.file import load as planfile
+from runbook.plan.plan import Plan
+from runbook.plan.procedure import Procedure
+from runbook.plan.run_status import RunStatus
+from runbook.plan.step import RunInputs
+from runbook.plan.transport import Claim
 
 
 @dataclass(frozen=True)

@@ -8,13 +8,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from runbook.base.errors import NextStep
+from runbook.engine.runs.directory import EngineProcess, Run, all_runs
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.approved_plan import try_load_plan
+from runbook.operate.replay import replay_run
 from runbook.operate.selection import run_selection
 from runbook.operate.selection.run_selection import LocalRun
-from runbook.procedures.replay import replay_run
-from runbook.runs.approved_plan import try_load_plan
-from runbook.runs.directory import EngineProcess, Run, all_runs
-from runbook.runs.run_history import RunHistory
-from runbook.view import status
+from runbook.operate.view import status
 
 POLL_INTERVAL = 1.0
 """Seconds between two looks of ``--follow`` at this machine's journal."""

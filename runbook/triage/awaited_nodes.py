@@ -9,12 +9,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from runbook.base.errors import NextStep
-from runbook.guidance.run_commands import catch_up_command
-from runbook.model.plan import Node
+from runbook.control_plane.facts.cause import Cure
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.advice.run_commands import catch_up_command
+from runbook.operate.approved_plan import try_load_plan
 from runbook.operate.selection.run_selection import list_runs_if_any
-from runbook.runs.approved_plan import try_load_plan
-from runbook.runs.run_history import RunHistory
-from runbook.survey.cause import Cure
+from runbook.plan.plan import Node
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way
 from runbook.triage.ways.investigate import Investigate

@@ -8,18 +8,18 @@ from datetime import UTC, datetime
 from functools import partial
 
 from runbook.base.text import list_first_few
-from runbook.members.recovery.history import read_events
-from runbook.sources.copies import in_store, lineage
-from runbook.sources.copies.copy import Copy, CopyKind
-from runbook.sources.copies.ranking import Ranking, rank
-from runbook.sources.copies.timing import Timing, judge_timing
-from runbook.survey.copies import disk_copies, old_data, orphan_logs
-from runbook.survey.copies.backups import Backups
-from runbook.survey.copies.deletions import find_deletions, select_deletions_to_undo
-from runbook.survey.copies.disk_copies import CopyOffer, SetAsideDirectory
-from runbook.survey.copies.gathering import CopyLocations, gather_copies, rank_offers, withhold_given_up
-from runbook.survey.facts.etcd import ClusterFacts, OtherSource, SetAsideMemberData
-from runbook.survey.facts.snapshot import FoundCopy, SearchedPlace, SnapshotCandidate
+from runbook.control_plane.facts.copies import disk_copies, old_data, orphan_logs
+from runbook.control_plane.facts.copies.backups import Backups
+from runbook.control_plane.facts.copies.deletions import find_deletions, select_deletions_to_undo
+from runbook.control_plane.facts.copies.disk_copies import CopyOffer, SetAsideDirectory
+from runbook.control_plane.facts.copies.gathering import CopyLocations, gather_copies, rank_offers, withhold_given_up
+from runbook.control_plane.facts.records.etcd import ClusterFacts, OtherSource, SetAsideMemberData
+from runbook.control_plane.facts.records.snapshot import FoundCopy, SearchedPlace, SnapshotCandidate
+from runbook.snapshots.members.recovery.history import read_events
+from runbook.snapshots.sources.copies import in_store, lineage
+from runbook.snapshots.sources.copies.copy import Copy, CopyKind
+from runbook.snapshots.sources.copies.ranking import Ranking, rank
+from runbook.snapshots.sources.copies.timing import Timing, judge_timing
 from runbook.triage import given_snapshot
 from runbook.triage.unread_source import find_unread_source
 

@@ -6,11 +6,17 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
 from runbook.base.text import listed
-from runbook.model.repair import Repair
-from runbook.model.repairs import Add, Fence, Renew, Replace, Restart, advise_client_restart
-from runbook.survey.cause import Cure
-from runbook.survey.copies.young_log import LACKS_WRITES
-from runbook.survey.facts.etcd import ClusterFacts, CompetingHistory, MemberDataState, MemberFacts, list_names
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies.young_log import LACKS_WRITES
+from runbook.control_plane.facts.records.etcd import (
+    ClusterFacts,
+    CompetingHistory,
+    MemberDataState,
+    MemberFacts,
+    list_names,
+)
+from runbook.plan.repair import Repair
+from runbook.plan.repairs import Add, Fence, Renew, Replace, Restart, advise_client_restart
 from runbook.triage.situation import Situation
 from runbook.triage.way import LostWrites, Rank, Way, Work, join_evidence, make_repair
 from runbook.triage.ways.replace_member import ReplaceMembers

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from runbook.survey.cause import Cure, Need
-from runbook.survey.causes.data import hides_data
+from runbook.control_plane.facts.cause import Cure, Need
+from runbook.control_plane.facts.causes.data import hides_data
 from runbook.triage.choices import find_only_choice
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule, with_proven_loss

@@ -6,17 +6,17 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base import scratch
-from runbook.etcd_files.wal.records import RaftMembers
-from runbook.members.recovery import skimming
-from runbook.members.recovery.candidate import started_empty
-from runbook.members.recovery.disks import HostDisk, in_parallel, read_whole_logs
-from runbook.members.recovery.skimming import DiskSize
-from runbook.model.services import ETCD
-from runbook.survey.cause import Cure
-from runbook.survey.causes.data import DIFFERS_FROM_PEERS
-from runbook.survey.causes.exits import UNKNOWN
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberListEntry
-from runbook.survey.facts.gaps import NotChecked
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.causes.data import DIFFERS_FROM_PEERS
+from runbook.control_plane.facts.causes.exits import UNKNOWN
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState, MemberListEntry
+from runbook.control_plane.facts.records.gaps import NotChecked
+from runbook.plan.services import ETCD
+from runbook.snapshots.etcd_files.wal.records import RaftMembers
+from runbook.snapshots.members.recovery import skimming
+from runbook.snapshots.members.recovery.candidate import started_empty
+from runbook.snapshots.members.recovery.disks import HostDisk, in_parallel, read_whole_logs
+from runbook.snapshots.members.recovery.skimming import DiskSize
 from runbook.triage.decision import RESTORES, WAYS, decide
 from runbook.triage.situation import Situation
 from runbook.triage.way import find_unverified_starters

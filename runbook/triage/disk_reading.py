@@ -7,23 +7,14 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from runbook.base.text import listed
-from runbook.checks.repair import newer_data
-from runbook.cluster import data_location
-from runbook.cluster.identity import setup_of
-from runbook.discovery.draft import Draft
-from runbook.members.recovery import kept_history
-from runbook.members.recovery.disks import Disk, HostDisk, open_host_disks
-from runbook.model.plan import Plan
-from runbook.model.step import Result, Target
-from runbook.model.transport import Hosts
-from runbook.sources.copies.timing import Timing
-from runbook.survey import members as own_views
-from runbook.survey.cause import Cure
-from runbook.survey.copies import history_contents
-from runbook.survey.copies.deletions import is_undo_window_closing
-from runbook.survey.discovering.cluster import is_serving_voter
-from runbook.survey.facts import Facts, HostFacts, etcd_prefix
-from runbook.survey.facts.etcd import (
+from runbook.control_plane.facts import members as own_views
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies import history_contents
+from runbook.control_plane.facts.copies.deletions import is_undo_window_closing
+from runbook.control_plane.facts.discovering.cluster import is_serving_voter
+from runbook.control_plane.facts.members import process_of
+from runbook.control_plane.facts.records import Facts, HostFacts, etcd_prefix
+from runbook.control_plane.facts.records.etcd import (
     FORKED,
     Advice,
     ClusterFacts,
@@ -32,13 +23,22 @@ from runbook.survey.facts.etcd import (
     MemberFacts,
     MemberListEntry,
 )
-from runbook.survey.members import process_of
-from runbook.survey.requests import PATIENT_TIMEOUT, etcdctl
+from runbook.control_plane.facts.requests import PATIENT_TIMEOUT, etcdctl
+from runbook.hosts.programs import data_location
+from runbook.hosts.programs.identity import setup_of
+from runbook.plan.plan import Plan
+from runbook.plan.step import Result, Target
+from runbook.plan.transport import Hosts
+from runbook.repair.checks import newer_data
+from runbook.snapshots.members.recovery import kept_history
+from runbook.snapshots.members.recovery.disks import Disk, HostDisk, open_host_disks
+from runbook.snapshots.sources.copies.timing import Timing
 from runbook.triage import best_copy, depth, etcd_hashes, given_snapshot, membership, unexamined, unnamed_hosts
 from runbook.triage.choices import assume_history_is_right
 from runbook.triage.decision import decide
 from runbook.triage.former_data import find_former_directories
 from runbook.triage.last_history import with_last_history
+from runbook.triage.plan_writing.draft import Draft
 from runbook.triage.search import CopySearch
 from runbook.triage.situation import Situation
 

@@ -14,19 +14,19 @@ from datetime import datetime
 
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError, Untrusted, from_json
-from runbook.cluster import divergence, etcd
-from runbook.cluster.etcd import answering_endpoints
-from runbook.cluster.membership import HASH_TIMEOUT
+from runbook.control_plane.facts.copies import hashes
+from runbook.control_plane.facts.records import Facts
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberFacts
+from runbook.control_plane.facts.records.gaps import NotChecked
+from runbook.control_plane.facts.requests import etcdctl
+from runbook.control_plane.supervisors.registry import supervisor
 from runbook.hosts.commands import read_only_script
-from runbook.model.services import ETCD
-from runbook.model.step import Command, Target
-from runbook.model.transport import Hosts
-from runbook.supervisors.registry import supervisor
-from runbook.survey.copies import hashes
-from runbook.survey.facts import Facts
-from runbook.survey.facts.etcd import ClusterFacts, MemberFacts
-from runbook.survey.facts.gaps import NotChecked
-from runbook.survey.requests import etcdctl
+from runbook.hosts.programs import divergence, etcd
+from runbook.hosts.programs.etcd import answering_endpoints
+from runbook.hosts.programs.membership import HASH_TIMEOUT
+from runbook.plan.services import ETCD
+from runbook.plan.step import Command, Target
+from runbook.plan.transport import Hosts
 
 LOGGED_HASHES_SCRIPT = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
 _LOG_LINES = 20_000

@@ -9,32 +9,32 @@ from dataclasses import dataclass, replace
 from runbook.base.errors import HostLocked, Refused, RunbookError
 from runbook.base.references import references
 from runbook.base.text import listed, printable
-from runbook.cluster.identity import setup_of
-from runbook.discovery import failed_logins
-from runbook.discovery.draft import Draft
-from runbook.discovery.empty_hosts import HostsEmpty
-from runbook.discovery.surveying import newest_backups, target_of
-from runbook.guidance import foreign_lock
-from runbook.guidance.measured_outage import SMALL_SNAPSHOT_BYTES
+from runbook.control_plane.facts import collecting
+from runbook.control_plane.facts.analyzing import analyze
+from runbook.control_plane.facts.causes.quorum import HOSTS_EMPTY
+from runbook.control_plane.facts.collectors.machine import MACHINE
+from runbook.control_plane.facts.discovering import units
+from runbook.control_plane.facts.discovering.cluster import LATE_ROSTER, is_serving_voter
+from runbook.control_plane.facts.members import cluster_of
+from runbook.control_plane.facts.records import Facts, HostFacts, NotChecked
+from runbook.control_plane.facts.records.etcd import Advice, ClusterFacts, MemberFacts
+from runbook.control_plane.facts.subjects import analyzers, collectors
 from runbook.hosts.address import Address
 from runbook.hosts.parallel import SshHosts, connect
-from runbook.model.host_lock import describe_lock_holder
-from runbook.model.plan import Node, Plan, Worker
-from runbook.model.services import API_AND_CONTROLLERS, COMPONENTS, ETCD
-from runbook.model.step import RunInputs, Target
-from runbook.model.transport import READ_ONLY_CLAIM, Hosts
-from runbook.survey import collecting
-from runbook.survey.analyzing import analyze
-from runbook.survey.causes.quorum import HOSTS_EMPTY
-from runbook.survey.collectors.machine import MACHINE
-from runbook.survey.discovering import units
-from runbook.survey.discovering.cluster import LATE_ROSTER, is_serving_voter
-from runbook.survey.facts import Facts, HostFacts, NotChecked
-from runbook.survey.facts.etcd import Advice, ClusterFacts, MemberFacts
-from runbook.survey.members import cluster_of
-from runbook.survey.subjects import analyzers, collectors
+from runbook.hosts.programs.identity import setup_of
+from runbook.operate.advice import foreign_lock
+from runbook.operate.advice.measured_outage import SMALL_SNAPSHOT_BYTES
+from runbook.plan.host_lock import describe_lock_holder
+from runbook.plan.plan import Node, Plan, Worker
+from runbook.plan.services import API_AND_CONTROLLERS, COMPONENTS, ETCD
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.transport import READ_ONLY_CLAIM, Hosts
 from runbook.triage import depth, membership
 from runbook.triage.disk_reading import DiskVisit, with_disks
+from runbook.triage.plan_writing import failed_logins
+from runbook.triage.plan_writing.draft import Draft
+from runbook.triage.plan_writing.empty_hosts import HostsEmpty
+from runbook.triage.plan_writing.surveying import newest_backups, target_of
 from runbook.triage.search import CopySearch
 
 ProgressCallback = Callable[[str], object]

@@ -11,14 +11,14 @@ import posixpath
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.untrusted import ParseError
-from runbook.etcd_files.format.position import Position
-from runbook.members.recovery.disks import Disk
-from runbook.model.services import ETCD
-from runbook.model.step import Command, Result, Target
-from runbook.model.transport import Hosts
-from runbook.planfile.locations import check_host_path
-from runbook.supervisors.kubeadm.reverting.change import Manifest
-from runbook.supervisors.kubeadm.reverting.host import ManifestHost, copies_question
+from runbook.control_plane.supervisors.kubeadm.reverting.change import Manifest
+from runbook.control_plane.supervisors.kubeadm.reverting.host import ManifestHost, copies_question
+from runbook.plan.file.locations import check_host_path
+from runbook.plan.services import ETCD
+from runbook.plan.step import Command, Result, Target
+from runbook.plan.transport import Hosts
+from runbook.snapshots.etcd_files.format.position import Position
+from runbook.snapshots.members.recovery.disks import Disk
 
 
 def find_former_directories(hosts: Hosts, nodes: Sequence[Target], disks: Sequence[Disk]) -> dict[str, list[str]]:

@@ -16,27 +16,27 @@ from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
 from runbook.base.redaction import redact
 from runbook.base.untrusted import ParseError
-from runbook.cluster.host_config import HostConfig
-from runbook.discovery import stored_snapshot
-from runbook.discovery.draft import Draft
-from runbook.discovery.init import InitRequest
+from runbook.control_plane.facts.copies.disk_copies import find_workspaces
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.services import FormerManifest, FormerManifestChoice
+from runbook.control_plane.supervisors.kubeadm.reverting import rules
+from runbook.control_plane.supervisors.kubeadm.reverting.host import ManifestCopy, ManifestHost
+from runbook.control_plane.supervisors.kubeadm.reverting.search import ManifestSearch, config_after
 from runbook.hosts.parallel import connect
-from runbook.model.plan import Node, Plan
-from runbook.model.recovery_url import snapshot_part
-from runbook.model.repairs import RevertManifests
-from runbook.model.services import ETCD
-from runbook.model.step import RunInputs, Target
-from runbook.model.transport import READ_ONLY_CLAIM
-from runbook.sources.download import UNAVAILABLE
-from runbook.sources.selection import find
-from runbook.stores import bundles, catalogue
-from runbook.supervisors.kubeadm.reverting import rules
-from runbook.supervisors.kubeadm.reverting.host import ManifestCopy, ManifestHost
-from runbook.supervisors.kubeadm.reverting.search import ManifestSearch, config_after
-from runbook.survey.copies.disk_copies import find_workspaces
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.services import FormerManifest, FormerManifestChoice
+from runbook.hosts.programs.host_config import HostConfig
+from runbook.plan.plan import Node, Plan
+from runbook.plan.recovery_url import snapshot_part
+from runbook.plan.repairs import RevertManifests
+from runbook.plan.services import ETCD
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.transport import READ_ONLY_CLAIM
+from runbook.snapshots.sources.download import UNAVAILABLE
+from runbook.snapshots.sources.selection import find
+from runbook.snapshots.stores import bundles, catalogue
 from runbook.triage.examine import ProgressCallback
+from runbook.triage.plan_writing import stored_snapshot
+from runbook.triage.plan_writing.draft import Draft
+from runbook.triage.plan_writing.init import InitRequest
 from runbook.triage.repair_plans import PlanWriter, describe_write_error, make_plans_directory
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, by_hand

@@ -10,23 +10,23 @@ from pathlib import Path
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.base.pasting import format_word
-from runbook.cluster.identity import BY_WORKLOADS, ClusterMarks, ClusterProfile, SetupStage
-from runbook.etcd_files.format.content import Content
+from runbook.control_plane.facts.copies.backups import Backups
+from runbook.control_plane.facts.copies.candidates import open_plain_file
+from runbook.control_plane.facts.copies.disk_copies import CopyOffer
+from runbook.control_plane.facts.records.etcd import ClusterFacts
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate, UnreadSource
+from runbook.hosts.programs.identity import BY_WORKLOADS, ClusterMarks, ClusterProfile, SetupStage
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.candidate import started_empty
-from runbook.members.recovery.disks import Disk
-from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import open_database, refusing_damage
-from runbook.sources.copies import copy as copies
-from runbook.sources.copies.copy import Copy, CopyState, Presence, SetupEvidence, copy_from_content
-from runbook.sources.copies.ranking import EMPTY
-from runbook.sources.opening.flaws import NO_TRAILER, Flaw, Flawed, Use
-from runbook.sources.opening.opener import OpenedSnapshot, open_snapshot
-from runbook.survey.copies.backups import Backups
-from runbook.survey.copies.candidates import open_plain_file
-from runbook.survey.copies.disk_copies import CopyOffer
-from runbook.survey.facts.etcd import ClusterFacts
-from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource
+from runbook.snapshots.etcd_files.format.content import Content
+from runbook.snapshots.members.recovery.candidate import started_empty
+from runbook.snapshots.members.recovery.disks import Disk
+from runbook.snapshots.members.recovery.keyspace import Keyspace
+from runbook.snapshots.members.recovery.rebuild import open_database, refusing_damage
+from runbook.snapshots.sources.copies import copy as copies
+from runbook.snapshots.sources.copies.copy import Copy, CopyState, Presence, SetupEvidence, copy_from_content
+from runbook.snapshots.sources.copies.ranking import EMPTY
+from runbook.snapshots.sources.opening.flaws import NO_TRAILER, Flaw, Flawed, Use
+from runbook.snapshots.sources.opening.opener import OpenedSnapshot, open_snapshot
 from runbook.triage.local_directories import offer_directories
 from runbook.triage.unread_source import describe_missing_key
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Hashable, Iterable, Sequence
 
 from runbook.base.text import listed, printable
-from runbook.survey.cause import Layer, Problem
+from runbook.control_plane.facts.cause import Layer, Problem
 
 ProblemGroup = Sequence[Problem]
 """The problems that have the same cause and severity."""

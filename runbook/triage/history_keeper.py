@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from runbook.survey.copies.deletions import is_undo_window_closing
-from runbook.survey.facts.etcd import MemberDataState
+from runbook.control_plane.facts.copies.deletions import is_undo_window_closing
+from runbook.control_plane.facts.records.etcd import MemberDataState
 from runbook.triage.situation import Situation
 
 

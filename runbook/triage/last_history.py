@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from runbook.base.text import list_first_few
-from runbook.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
-from runbook.etcd_files.wal import requests
-from runbook.members.recovery import note_texts
-from runbook.members.recovery.candidate import LogRelation, relate_logs
-from runbook.members.recovery.disks import Disk
-from runbook.sources.copies.copy import CopyKind
-from runbook.survey.copies.disk_copies import DISPUTED
-from runbook.survey.facts.etcd import ClusterFacts, LastHistory, MemberDataState, MemberFacts
-from runbook.survey.facts.snapshot import FoundCopy
+from runbook.control_plane.facts.copies.disk_copies import DISPUTED
+from runbook.control_plane.facts.records.etcd import ClusterFacts, LastHistory, MemberDataState, MemberFacts
+from runbook.control_plane.facts.records.snapshot import FoundCopy
+from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
+from runbook.snapshots.etcd_files.wal import requests
+from runbook.snapshots.members.recovery import note_texts
+from runbook.snapshots.members.recovery.candidate import LogRelation, relate_logs
+from runbook.snapshots.members.recovery.disks import Disk
+from runbook.snapshots.sources.copies.copy import CopyKind
 from runbook.triage.ways.restoring import why_no_restore
 
 

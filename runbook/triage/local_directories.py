@@ -9,14 +9,19 @@ from dataclasses import replace
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from runbook.cluster.identity import Setup
-from runbook.etcd_files.wal.summary import LogTail
-from runbook.members.recovery.disks import CopiedDisk
-from runbook.sources.copies.copy import Copy, CopyKind, CopyState
-from runbook.sources.foreign.belonging import OTHER_CA, WantedCluster
-from runbook.survey.copies.disk_copies import MAX_VERIFIED, TOO_MANY_DIRECTORIES, CopyOffer, verify_directory
-from runbook.survey.copies.member_data import list_members
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.copies.disk_copies import (
+    MAX_VERIFIED,
+    TOO_MANY_DIRECTORIES,
+    CopyOffer,
+    verify_directory,
+)
+from runbook.control_plane.facts.copies.member_data import list_members
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.hosts.programs.identity import Setup
+from runbook.snapshots.etcd_files.wal.summary import LogTail
+from runbook.snapshots.members.recovery.disks import CopiedDisk
+from runbook.snapshots.sources.copies.copy import Copy, CopyKind, CopyState
+from runbook.snapshots.sources.foreign.belonging import OTHER_CA, WantedCluster
 
 
 def offer_directories(urls: Sequence[str], wanted: WantedCluster, setup: Setup, prefix: str) -> Iterator[CopyOffer]:

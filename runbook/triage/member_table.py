@@ -7,10 +7,18 @@ from collections.abc import Iterable, Iterator, Sequence
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, listed, plural, printable
-from runbook.survey.analyzing import Analysis
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import COPIED, EMPTIED, FORKED, ClusterFacts, CompetingHistory, MemberFacts, ObjectSample
-from runbook.survey.members import is_status_unknown
+from runbook.control_plane.facts.analyzing import Analysis
+from runbook.control_plane.facts.members import is_status_unknown
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.etcd import (
+    COPIED,
+    EMPTIED,
+    FORKED,
+    ClusterFacts,
+    CompetingHistory,
+    MemberFacts,
+    ObjectSample,
+)
 from runbook.triage.choices import HistoryChoice
 from runbook.triage.decision import WAYS
 from runbook.triage.grouping import group_by, group_problems, merge_sentences

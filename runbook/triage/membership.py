@@ -5,13 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.discovery.draft import Draft, find_known_members
-from runbook.model.network_address import host_of, parse_ip_address
-from runbook.model.plan import Node, Plan, default_client_urls, default_peer_url
-from runbook.planfile.locations import check_etcd_url
-from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberDataState, MemberFacts, MemberListEntry
-from runbook.survey.members import process_of
+from runbook.control_plane.facts.members import process_of
+from runbook.control_plane.facts.records import Facts, HostFacts
+from runbook.control_plane.facts.records.etcd import (
+    NOT_NAMED,
+    ClusterFacts,
+    MemberDataState,
+    MemberFacts,
+    MemberListEntry,
+)
+from runbook.plan.file.locations import check_etcd_url
+from runbook.plan.network_address import host_of, parse_ip_address
+from runbook.plan.plan import Node, Plan, default_client_urls, default_peer_url
+from runbook.triage.plan_writing.draft import Draft, find_known_members
 
 
 def find_answering_nodes(plan: Plan, draft: Draft, seen: Sequence[HostFacts]) -> dict[Node, HostFacts]:

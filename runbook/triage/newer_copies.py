@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.sources.copies.copy import CopyKind
-from runbook.sources.copies.timing import Timing
-from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import ClusterFacts
-from runbook.survey.facts.snapshot import FoundCopy
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records.etcd import ClusterFacts
+from runbook.control_plane.facts.records.snapshot import FoundCopy
+from runbook.snapshots.sources.copies.copy import CopyKind
+from runbook.snapshots.sources.copies.timing import Timing
 from runbook.triage.way import Rank, Way
 from runbook.triage.ways.restoring import losses_after, why_no_restore
 from runbook.triage.ways.snapshot import FromSnapshot

@@ -8,18 +8,18 @@ from dataclasses import dataclass, replace
 
 from runbook.base.errors import UsageError
 from runbook.base.text import columns, listed, printable
-from runbook.discovery import worker_logins
-from runbook.discovery.api_hosts import find_load_balancers
-from runbook.discovery.init import InitRequest, ask_hosts
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
 from runbook.hosts import this_machine
 from runbook.hosts.host_argument import login_addresses, with_ssh_config
-from runbook.model.login_options import format_destination
-from runbook.model.network_address import host_of
-from runbook.planfile.locations import check_host as host_fault
-from runbook.planfile.rules import MAX_NODES
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.view.preview.quoting import group_by_line
+from runbook.operate.view.preview.quoting import group_by_line
+from runbook.plan.file.locations import check_host as host_fault
+from runbook.plan.file.rules import MAX_NODES
+from runbook.plan.login_options import format_destination
+from runbook.plan.network_address import host_of
+from runbook.triage.plan_writing import worker_logins
+from runbook.triage.plan_writing.api_hosts import find_load_balancers
+from runbook.triage.plan_writing.init import InitRequest, ask_hosts
 
 CLONE_WARNING = "If this cluster is a clone, its Nodes and its data still name the hosts of the original cluster."
 

@@ -9,34 +9,34 @@ from pathlib import Path
 
 from runbook.base.clock import RealClock
 from runbook.base.errors import NextStep
-from runbook.checks.preflight.api_servers import ApiServersListed
-from runbook.checks.preflight.disk_space import DiskSpace
-from runbook.checks.preflight.encryption import Encryption
-from runbook.checks.preflight.etcd_tools import EtcdVersion
-from runbook.checks.preflight.members import ControlPlaneNodes
-from runbook.checks.preflight.revision_bump import Bump
-from runbook.checks.preflight.unlisted_members import Peers
-from runbook.checks.repair.hosts import RepairRoom
-from runbook.guidance.findings import drop_follow_on_findings
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records import Facts
+from runbook.control_plane.facts.records.gaps import Blocker
 from runbook.hosts.parallel import connect
-from runbook.model.check import Check
-from runbook.model.finding import Finding, Severity, TriageAdvice
-from runbook.model.plan import Plan, RestorePlan
-from runbook.model.step import Target
-from runbook.model.transport import READ_ONLY_CLAIM
-from runbook.planfile import load as planfile
-from runbook.planfile.builder import naming_timeout_option
-from runbook.procedures.registry import procedure_for_plan
-from runbook.survey.cause import Cure
-from runbook.survey.facts import Facts
-from runbook.survey.facts.gaps import Blocker
+from runbook.operate.advice.findings import drop_follow_on_findings
+from runbook.operate.registry import procedure_for_plan
+from runbook.plan.check import Check
+from runbook.plan.file import load as planfile
+from runbook.plan.file.builder import naming_timeout_option
+from runbook.plan.finding import Finding, Severity, TriageAdvice
+from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.step import Target
+from runbook.plan.transport import READ_ONLY_CLAIM
+from runbook.repair.checks.hosts import RepairRoom
+from runbook.restore.checks.preflight.api_servers import ApiServersListed
+from runbook.restore.checks.preflight.disk_space import DiskSpace
+from runbook.restore.checks.preflight.encryption import Encryption
+from runbook.restore.checks.preflight.etcd_tools import EtcdVersion
+from runbook.restore.checks.preflight.members import ControlPlaneNodes
+from runbook.restore.checks.preflight.revision_bump import Bump
+from runbook.restore.checks.preflight.unlisted_members import Peers
 from runbook.triage.decision import WAYS, with_fence_first
 from runbook.triage.grouping import merge_sentences
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, by_hand
 from runbook.triage.ways.investigate import Investigate
-lazy from runbook.checks.runner import inspect
 lazy from runbook.operate.planning.run_inputs import inputs_from_plan
+lazy from runbook.restore.checks.runner import inspect
 
 _BRIEF_CHECKS = (DiskSpace, RepairRoom, EtcdVersion, ControlPlaneNodes)
 """For a plan that the verdict does not show. They are quick, and no problem of the cluster tells their answer."""

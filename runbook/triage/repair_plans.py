@@ -12,21 +12,21 @@ from runbook.base.errors import NextStep, RunbookError
 from runbook.base.files import replace_file
 from runbook.base.pasting import format_command
 from runbook.base.text import listed
-from runbook.discovery.draft import Draft
-from runbook.discovery.output_file import find_free_name, write
-from runbook.model import repair_order
-from runbook.model.repair import Repair
-from runbook.runs.directory import state_dir
-from runbook.survey import saved
-from runbook.survey.cause import Layer
-from runbook.survey.causes.nodes import NETWORK_NOT_READY, NODE_NOT_READY
-from runbook.survey.facts.etcd import ClusterFacts, MemberFacts
+from runbook.control_plane.facts import saved
+from runbook.control_plane.facts.cause import Layer
+from runbook.control_plane.facts.causes.nodes import NETWORK_NOT_READY, NODE_NOT_READY
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberFacts
+from runbook.engine.runs.directory import state_dir
+from runbook.plan import repair_order
+from runbook.plan.repair import Repair
 from runbook.triage.decision import WAYS
 from runbook.triage.history_keeper import choose_history_keeper
 from runbook.triage.plan_checks import PlanChecks, has_unignorable
+from runbook.triage.plan_writing.draft import Draft
+from runbook.triage.plan_writing.output_file import find_free_name, write
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand
-lazy from runbook.discovery import repair_writer
+lazy from runbook.triage.plan_writing import repair_writer
 
 DigestFunction = Callable[[Path], str]
 """Returns the digest that `preview` prints for a plan file."""

@@ -9,18 +9,18 @@ from runbook.base import invocation
 from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.redaction import redact
 from runbook.base.text import visible
-from runbook.members.recovery.moment import rfc3339
-from runbook.model.services import ETCD
-from runbook.sources.copies.timing import Timing
-from runbook.survey.analyzing import Analysis
-from runbook.survey.cause import Cure, Problem
-from runbook.survey.causes.services import NO_CONTAINER
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import ClusterFacts, CompetingHistory, MemberFacts
-from runbook.survey.facts.services import Services
-from runbook.survey.facts.snapshot import FoundCopy
-from runbook.survey.service_settings import find_lost_addresses
-from runbook.survey.service_view import ServiceView
+from runbook.control_plane.facts.analyzing import Analysis
+from runbook.control_plane.facts.cause import Cure, Problem
+from runbook.control_plane.facts.causes.services import NO_CONTAINER
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.etcd import ClusterFacts, CompetingHistory, MemberFacts
+from runbook.control_plane.facts.records.services import Services
+from runbook.control_plane.facts.records.snapshot import FoundCopy
+from runbook.control_plane.facts.service_settings import find_lost_addresses
+from runbook.control_plane.facts.service_view import ServiceView
+from runbook.plan.services import ETCD
+from runbook.snapshots.members.recovery.moment import rfc3339
+from runbook.snapshots.sources.copies.timing import Timing
 from runbook.triage import member_table
 from runbook.triage.choices import HistoryChoice
 from runbook.triage.decision import is_restore_needless

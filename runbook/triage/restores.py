@@ -12,29 +12,29 @@ from runbook.base import age_keys, invocation
 from runbook.base.errors import NextStep, RunbookError
 from runbook.base.pasting import format_command, format_word
 from runbook.base.text import list_first_few, listed
-from runbook.cluster.repair_files import describe_reset
-from runbook.discovery.draft import preview_command, run_command
-from runbook.discovery.init import GeneratedPlan, InitRequest, init_command, make_plan_from
-from runbook.discovery.kept_commands import BY_HAND
-from runbook.discovery.output_file import find_free_name, write
-from runbook.discovery.planned_paths import with_planned_credentials
-from runbook.discovery.repeating import repeat_with_hosts
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies.deletions import select_deletions_to_undo
+from runbook.control_plane.facts.moved_hosts import MovedHost, find_moved_hosts
+from runbook.control_plane.facts.records import Facts, HostFacts
+from runbook.control_plane.facts.records.certificates import ADMIN
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
 from runbook.hosts.commands import ssh_command
-from runbook.members.recovery import early_copy
-from runbook.model.network_address import host_and_port, is_self_address, parse_ip_address
-from runbook.model.plan import CHOSEN_BY_TRIAGE, OFFERED_BY_TRIAGE
-from runbook.sources.copies import search
-from runbook.sources.copies.timing import Timing
-from runbook.stores.sidecar import is_name
-from runbook.survey.cause import Cure
-from runbook.survey.copies.deletions import select_deletions_to_undo
-from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.certificates import ADMIN
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
-from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.survey.moved_hosts import MovedHost, find_moved_hosts
+from runbook.hosts.programs.repair_files import describe_reset
+from runbook.plan.network_address import host_and_port, is_self_address, parse_ip_address
+from runbook.plan.plan import CHOSEN_BY_TRIAGE, OFFERED_BY_TRIAGE
+from runbook.snapshots.members.recovery import early_copy
+from runbook.snapshots.sources.copies import search
+from runbook.snapshots.sources.copies.timing import Timing
+from runbook.snapshots.stores.sidecar import is_name
 from runbook.triage.newer_copies import NewerOption
 from runbook.triage.plan_checks import has_unignorable
+from runbook.triage.plan_writing.draft import preview_command, run_command
+from runbook.triage.plan_writing.init import GeneratedPlan, InitRequest, init_command, make_plan_from
+from runbook.triage.plan_writing.kept_commands import BY_HAND
+from runbook.triage.plan_writing.output_file import find_free_name, write
+from runbook.triage.plan_writing.planned_paths import with_planned_credentials
+from runbook.triage.plan_writing.repeating import repeat_with_hosts
 from runbook.triage.repair_plans import PlanWriter, describe_write_error, make_plans_directory
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, Work, by_hand

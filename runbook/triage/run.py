@@ -8,19 +8,15 @@ from pathlib import Path
 
 from runbook.base import invocation
 from runbook.base.errors import HostLocked, NextStep, Refused, RunbookError
-from runbook.cluster.tested_versions import describe_untested
-from runbook.discovery import api_hosts, failed_logins
-from runbook.discovery.draft import Draft
-from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts
-from runbook.discovery.repeating import name_inventory_login, repeat_with_hosts
-from runbook.model.durations import format_duration
-from runbook.model.login_options import HostArgument
-from runbook.survey.analyzers.overload import patient_triage_step
-from runbook.survey.cause import Cure
-from runbook.survey.copies import forked_members
-from runbook.survey.facts import Facts, HostFacts, NotChecked
-from runbook.survey.facts.etcd import ClusterFacts
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.analyzers.overload import patient_triage_step
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies import forked_members
+from runbook.control_plane.facts.records import Facts, HostFacts, NotChecked
+from runbook.control_plane.facts.records.etcd import ClusterFacts
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.hosts.programs.tested_versions import describe_untested
+from runbook.plan.durations import format_duration
+from runbook.plan.login_options import HostArgument
 from runbook.triage import membership, restores, unnamed_hosts
 from runbook.triage.awaited_nodes import with_open_run_first
 from runbook.triage.choices import HistoryChoice, find_only_choice, list_choices
@@ -30,6 +26,10 @@ from runbook.triage.former_manifests import FormerManifestSearch
 from runbook.triage.newer_copies import NewerOption, find_newer_options
 from runbook.triage.other_hosts import HostFinder
 from runbook.triage.plan_checks import PlanChecks, has_unignorable, order_after_checks, with_blockers
+from runbook.triage.plan_writing import api_hosts, failed_logins
+from runbook.triage.plan_writing.draft import Draft
+from runbook.triage.plan_writing.init import InitRequest, ask_hosts, draft_hosts
+from runbook.triage.plan_writing.repeating import name_inventory_login, repeat_with_hosts
 from runbook.triage.repair_plans import DigestFunction, PlanWriter, describe_write_error
 from runbook.triage.report import TriageReport
 from runbook.triage.situation import Situation

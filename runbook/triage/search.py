@@ -8,29 +8,29 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from runbook.base.errors import Refused
-from runbook.checks.preflight.newest_data import ca_question
-from runbook.cluster.identity import BY_KUBEADM
-from runbook.discovery import stored_snapshot
-from runbook.discovery.snapshot_argument import unusable_snapshot
-from runbook.discovery.surveying import fingerprints_of, target_of
-from runbook.members.recovery.disks import Disk, HostDisk
-from runbook.model.plan import Node
-from runbook.model.step import Target
-from runbook.model.transport import Hosts
+from runbook.control_plane.facts.collecting import Visit, collect
+from runbook.control_plane.facts.copies import disk_copies, member_data
+from runbook.control_plane.facts.copies.backups import Backups, SearchedHost
+from runbook.control_plane.facts.copies.disk_copies import SetAsideDirectory
+from runbook.control_plane.facts.copies.gathering import CopyLocations
+from runbook.control_plane.facts.discovering.data import AUTHORITIES, BACKUPS
+from runbook.control_plane.facts.records import Facts, HostFacts
+from runbook.control_plane.facts.records.etcd import ClusterFacts
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.hosts.programs.identity import BY_KUBEADM
 from runbook.operate.forks.known import find_local_forks
-from runbook.sources.copies import search
-from runbook.sources.foreign.belonging import WantedCluster
-from runbook.stores.base import Store
-from runbook.survey.collecting import Visit, collect
-from runbook.survey.copies import disk_copies, member_data
-from runbook.survey.copies.backups import Backups, SearchedHost
-from runbook.survey.copies.disk_copies import SetAsideDirectory
-from runbook.survey.copies.gathering import CopyLocations
-from runbook.survey.discovering.data import AUTHORITIES, BACKUPS
-from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.etcd import ClusterFacts
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.plan.plan import Node
+from runbook.plan.step import Target
+from runbook.plan.transport import Hosts
+from runbook.restore.checks.preflight.newest_data import ca_question
+from runbook.snapshots.members.recovery.disks import Disk, HostDisk
+from runbook.snapshots.sources.copies import search
+from runbook.snapshots.sources.foreign.belonging import WantedCluster
+from runbook.snapshots.stores.base import Store
 from runbook.triage import best_copy, given_snapshot
+from runbook.triage.plan_writing import stored_snapshot
+from runbook.triage.plan_writing.snapshot_argument import unusable_snapshot
+from runbook.triage.plan_writing.surveying import fingerprints_of, target_of
 
 
 @dataclass

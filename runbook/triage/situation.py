@@ -6,19 +6,19 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from runbook.model.plan import Worker
-from runbook.model.services import ETCD
-from runbook.survey import exits
-from runbook.survey.analyzing import Analysis, analyze
-from runbook.survey.cause import NEEDS_TO_RUN_ETCD, Cure, Need, Problem
-from runbook.survey.causes.data import DIFFERS_FROM_PEERS
-from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts
-from runbook.survey.facts.machine import Disks
-from runbook.survey.logs import LogMatch
-from runbook.survey.members import EtcdProcess, cluster_of, process_of
-from runbook.survey.service_view import list_service_views
-from runbook.survey.subjects import analyzers
+from runbook.control_plane.facts import exits
+from runbook.control_plane.facts.analyzing import Analysis, analyze
+from runbook.control_plane.facts.cause import NEEDS_TO_RUN_ETCD, Cure, Need, Problem
+from runbook.control_plane.facts.causes.data import DIFFERS_FROM_PEERS
+from runbook.control_plane.facts.logs import LogMatch
+from runbook.control_plane.facts.members import EtcdProcess, cluster_of, process_of
+from runbook.control_plane.facts.records import Facts, HostFacts
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState, MemberFacts
+from runbook.control_plane.facts.records.machine import Disks
+from runbook.control_plane.facts.service_view import list_service_views
+from runbook.control_plane.facts.subjects import analyzers
+from runbook.plan.plan import Worker
+from runbook.plan.services import ETCD
 
 
 @dataclass(frozen=True)

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 from runbook.base.pasting import format_command
 from runbook.base.text import listed
-from runbook.cluster.data_location import DataLocation, OpenDatabase
+from runbook.control_plane.facts.members import EtcdProcess, process_of
+from runbook.control_plane.facts.records import Facts
+from runbook.control_plane.facts.records.etcd import Advice, ClusterFacts, MemberDataState, MemberFacts
 from runbook.hosts.commands import ssh_command
-from runbook.survey.facts import Facts
-from runbook.survey.facts.etcd import Advice, ClusterFacts, MemberDataState, MemberFacts
-from runbook.survey.members import EtcdProcess, process_of
+from runbook.hosts.programs.data_location import DataLocation, OpenDatabase
 
 _SYSTEM_MOUNT_POINTS = ("/var", "/var/lib")
 """Mount points that would also hide the files of the running kubelet and container runtime."""

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from runbook.survey.cause import Cure, Need
-from runbook.survey.moved_hosts import find_moved_hosts
+from runbook.control_plane.facts.cause import Cure, Need
+from runbook.control_plane.facts.moved_hosts import find_moved_hosts
 from runbook.triage.choices import HistoryChoice, list_choices
 from runbook.triage.decision import RESTORES, WAYS, decide
 from runbook.triage.situation import Situation

@@ -6,8 +6,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.text import listed
-from runbook.cluster.clients import peer_port
-from runbook.cluster.outside_members import (
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.etcd import NOT_NAMED, ClusterFacts, MemberFacts, UnnamedMember
+from runbook.hosts.commands import read_only_command
+from runbook.hosts.programs.clients import peer_port
+from runbook.hosts.programs.outside_members import (
     KnownMember,
     MemberSource,
     Outsider,
@@ -17,14 +20,11 @@ from runbook.cluster.outside_members import (
     named_on_host,
     url_of,
 )
-from runbook.etcd_files.format.content import Content
-from runbook.etcd_files.objects.kept import members_named_in
-from runbook.hosts.commands import read_only_command
-from runbook.model.step import Target
-from runbook.model.transport import Hosts
-from runbook.planfile.locations import check_host as host_fault
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberFacts, UnnamedMember
+from runbook.plan.file.locations import check_host as host_fault
+from runbook.plan.step import Target
+from runbook.plan.transport import Hosts
+from runbook.snapshots.etcd_files.format.content import Content
+from runbook.snapshots.etcd_files.objects.kept import members_named_in
 from runbook.triage.other_hosts import HostLead
 
 

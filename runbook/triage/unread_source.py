@@ -6,12 +6,12 @@ from collections.abc import Sequence
 
 from runbook.base import age_keys
 from runbook.base.text import list_first_few, listed
-from runbook.sources.copies.copy import CopyState
-from runbook.sources.copies.newer_unread import NewerBackupUnread
-from runbook.sources.copies.ranking import Ranking
-from runbook.survey.copies.backups import Backups
-from runbook.survey.copies.disk_copies import CopyOffer
-from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource, is_part_of
+from runbook.control_plane.facts.copies.backups import Backups
+from runbook.control_plane.facts.copies.disk_copies import CopyOffer
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate, UnreadSource, is_part_of
+from runbook.snapshots.sources.copies.copy import CopyState
+from runbook.snapshots.sources.copies.newer_unread import NewerBackupUnread
+from runbook.snapshots.sources.copies.ranking import Ranking
 
 
 def find_unread_source(backups: Backups, offers: Sequence[CopyOffer], ranking: Ranking) -> UnreadSource | None:

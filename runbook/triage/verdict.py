@@ -11,15 +11,15 @@ from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.base.pasting import format_word
 from runbook.base.text import list_first_few, listed, plural, printable
-from runbook.model.services import COMPONENTS
-from runbook.sources import newer_copies
-from runbook.sources.copies.copy import CopyKind, CopyState
-from runbook.sources.copies.timing import Timing
-from runbook.survey.analyzers.api import REFUSED_WRITE
-from runbook.survey.cause import COMMAND_DETAIL, Cure, InspectionStep, Layer, Problem
-from runbook.survey.copies.deletions import describe_deletions, select_deletions_to_undo
-from runbook.survey.facts.etcd import NOT_NAMED, ClusterFacts, MemberDataState
-from runbook.survey.members import is_quorum_unknown
+from runbook.control_plane.facts.analyzers.api import REFUSED_WRITE
+from runbook.control_plane.facts.cause import COMMAND_DETAIL, Cure, InspectionStep, Layer, Problem
+from runbook.control_plane.facts.copies.deletions import describe_deletions, select_deletions_to_undo
+from runbook.control_plane.facts.members import is_quorum_unknown
+from runbook.control_plane.facts.records.etcd import NOT_NAMED, ClusterFacts, MemberDataState
+from runbook.plan.services import COMPONENTS
+from runbook.snapshots.sources import newer_copies
+from runbook.snapshots.sources.copies.copy import CopyKind, CopyState
+from runbook.snapshots.sources.copies.timing import Timing
 from runbook.triage import member_table
 from runbook.triage.choices import HistoryChoice
 from runbook.triage.decision import RESTORES, WAYS, is_restore_needless

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from runbook.base.text import listed
-from runbook.cluster.identity import BY_KUBEADM
-from runbook.cluster.kubeadm_objects import UPLOAD_CONFIG
-from runbook.survey import migrations
-from runbook.survey.copies.deletions import is_undo_window_closing, select_deletions_to_undo
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.control_plane.facts import migrations
+from runbook.control_plane.facts.copies.deletions import is_undo_window_closing, select_deletions_to_undo
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.hosts.programs.identity import BY_KUBEADM
+from runbook.hosts.programs.kubeadm_objects import UPLOAD_CONFIG
 from runbook.triage.decision import WAYS
 from runbook.triage.history_keeper import choose_history_keeper
 from runbook.triage.situation import Situation

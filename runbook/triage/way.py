@@ -10,13 +10,13 @@ from typing import ClassVar, Literal
 
 from runbook.base.errors import NextStep
 from runbook.base.text import list_first_few
-from runbook.model.repair import Repair
-from runbook.sources import newer_copies
-from runbook.sources.copies.copy import CopyKind
-from runbook.sources.copies.timing import Timing
-from runbook.survey.cause import Cure, Need, Problem
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
-from runbook.survey.facts.gaps import Blocker
+from runbook.control_plane.facts.cause import Cure, Need, Problem
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.control_plane.facts.records.gaps import Blocker
+from runbook.plan.repair import Repair
+from runbook.snapshots.sources import newer_copies
+from runbook.snapshots.sources.copies.copy import CopyKind
+from runbook.snapshots.sources.copies.timing import Timing
 from runbook.triage.situation import Situation
 
 

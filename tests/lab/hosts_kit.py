@@ -16,9 +16,9 @@ from runbook.hosts import ssh_master
 from runbook.hosts.parallel import SshHosts, connect
 from runbook.lab import Lab
 from runbook.lab.guest import kernel
-from runbook.model.plan import Node, RestorePlan, Snapshot, Ssh
-from runbook.model.step import Action, Command, Result, RunInputs, Target
-from runbook.model.transport import Claim
+from runbook.plan.plan import Node, RestorePlan, Snapshot, Ssh
+from runbook.plan.step import Action, Command, Result, RunInputs, Target
+from runbook.plan.transport import Claim
 from tests.support.patience import scale_seconds
 
 RUN = "prod-1"

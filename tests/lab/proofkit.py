@@ -17,15 +17,15 @@ from pathlib import Path
 from typing import Any
 
 from runbook.base.clock import RealClock
-from runbook.cluster.member_view import planned_cluster
 from runbook.engine.probing import ask_once, ask_until
 from runbook.hosts.parallel import SshHosts, connect
+from runbook.hosts.programs.member_view import planned_cluster
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
-from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, Ssh, Worker
-from runbook.model.states import HostAnswer, ProbeVerdict, judge_answer
-from runbook.model.step import Action, Command, Probe, Question, Result, RunInputs, Target
-from runbook.model.transport import Claim
+from runbook.plan.plan import Node, Paths, Plan, RestorePlan, Snapshot, Ssh, Worker
+from runbook.plan.states import HostAnswer, ProbeVerdict, judge_answer
+from runbook.plan.step import Action, Command, Probe, Question, Result, RunInputs, Target
+from runbook.plan.transport import Claim
 from tests.support.patience import PATIENT, eventually
 
 MANIFESTS = "/etc/kubernetes/manifests"

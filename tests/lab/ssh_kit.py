@@ -21,8 +21,8 @@ from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.hosts.host_argument import parse_targets
 from runbook.lab import toolchain
-from runbook.model.plan import Ssh
-from runbook.model.step import Command, Result
+from runbook.plan.plan import Ssh
+from runbook.plan.step import Command, Result
 from tests.support.patience import eventually
 
 SECRET = "only for this test"

@@ -16,10 +16,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from runbook.checks.preflight.connectivity import PeerNames
 from runbook.lab import Lab
-from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Cluster, Plan, Snapshot, Tools, Verify
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.plan import Cluster, Plan, Snapshot, Tools, Verify
+from runbook.restore.checks.preflight.connectivity import PeerNames
 from tests.lab.kit import mentions
 from tests.support import lab_checks
 from tests.support.check_lists import all_checks

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight import host_locks
+from runbook.control_plane.facts import peers
 from runbook.lab import Lab
-from runbook.model.finding import Finding
-from runbook.model.plan import Cluster, OwnCheck, Plan, Snapshot, Tools, Verify
-from runbook.survey import peers
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Cluster, OwnCheck, Plan, Snapshot, Tools, Verify
+from runbook.restore.checks.preflight import host_locks
 from tests.lab.kit import mentions
 from tests.support import lab_checks as kit
 from tests.support.check_lists import all_checks

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Plan, Snapshot, Verify
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.plan import Plan, Snapshot, Verify
 from tests.support import lab_checks as kit
 from tests.support.check_lists import all_checks
 from tests.support.driver.lab import LabDriver

@@ -13,11 +13,11 @@ import pytest
 import yaml
 import zstandard
 
-from runbook.diagnose.questions import list_topics
 from runbook.lab import Lab
-from runbook.model.step import RunInputs, Target
-from runbook.model.transport import HOST_LOCK_PATH
-from runbook.planfile.load import load
+from runbook.plan.file.load import load
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.transport import HOST_LOCK_PATH
+from runbook.triage.bug_report.questions import list_topics
 from tests.support.driver.lab import LabDriver
 from tests.support.patience import eventually
 

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from runbook.guidance.outage import describe_last_seen
 from runbook.lab import Lab
-from runbook.procedures.replay import replay
+from runbook.operate.advice.outage import describe_last_seen
+from runbook.operate.replay import replay
 from tests.lab.faults.kit import Row
 from tests.support.patience import eventually
 

@@ -10,7 +10,7 @@ import pytest
 
 from runbook.base.redaction import Secret
 from runbook.hosts import remote_command
-from runbook.model.step import Action, Command
+from runbook.plan.step import Action, Command
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, ask, do, meanwhile
 from tests.support.waits import set_waits

@@ -19,8 +19,8 @@ import pytest
 from runbook.base.sshsig import blob_fingerprint
 from runbook.hosts import remote_command
 from runbook.hosts.connection import Link
-from runbook.model.step import Command, Result
-from runbook.model.trouble import HostFailureCause
+from runbook.plan.step import Command, Result
+from runbook.plan.trouble import HostFailureCause
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, ask, do, meanwhile
 from tests.lab.kit import mentions

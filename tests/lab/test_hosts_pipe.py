@@ -16,9 +16,9 @@ from runbook.hosts import upload as transfer
 from runbook.hosts.connection import Link
 from runbook.hosts.remote_command import UNKNOWN_OUTCOME_NOTE
 from runbook.hosts.upload import Delivery
-from runbook.model.step import Result, Upload
-from runbook.model.transport import Claim
-from runbook.model.trouble import HostFailureCause
+from runbook.plan.step import Result, Upload
+from runbook.plan.transport import Claim
+from runbook.plan.trouble import HostFailureCause
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, meanwhile
 from tests.support import lab_uploads

@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.model.step import RunInputs, Upload
-from runbook.model.transport import FileChunk
-from runbook.model.trouble import HostFailureCause
-from runbook.procedures.etcd import host
+from runbook.plan.step import RunInputs, Upload
+from runbook.plan.transport import FileChunk
+from runbook.plan.trouble import HostFailureCause
+from runbook.restore.actions import host
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN, RUN_DIR, ListRecorder, ask, do
 

@@ -12,8 +12,8 @@ import pytest
 
 from runbook.hosts import ssh_upload
 from runbook.hosts import upload as transfer
-from runbook.model.step import Command, Result, Upload
-from runbook.model.transport import Claim
+from runbook.plan.step import Command, Result, Upload
+from runbook.plan.transport import Claim
 from tests.lab import hosts_kit
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder, do, meanwhile
 from tests.support import lab_uploads

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from runbook.planfile import load as planfile
+from runbook.plan.file import load as planfile
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from runbook.cluster import node_listing
-from runbook.model.step import RunInputs, Target
-from runbook.planfile import load
+from runbook.hosts.programs import node_listing
+from runbook.plan.file import load
+from runbook.plan.step import RunInputs, Target
 from tests.support import production_data, slow_line
 from tests.support.driver.lab import LabDriver
 from tests.support.ssh_bytes import SshBytes

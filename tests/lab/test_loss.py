@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from runbook.engine.runs.journal import Line
 from runbook.lab import Lab
 from runbook.lab.handle import WAL_DIR
-from runbook.runs.journal import Line
 from tests.lab.kit import enlarged
 from tests.support.driver.lab import LabDriver
 from tests.support.lab_recovery import kill_etcd

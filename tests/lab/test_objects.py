@@ -17,10 +17,10 @@ from typing import Any
 import pytest
 import yaml
 
-from runbook.cluster import add_ons
 from runbook.drill import level_api, programs
-from runbook.etcd_files.objects.decoding import Json, decode, load_table
+from runbook.hosts.programs import add_ons
 from runbook.lab.guest.jsonhttp import Client
+from runbook.snapshots.etcd_files.objects.decoding import Json, decode, load_table
 from tests.cluster.real.building import program
 from tests.cluster.real.releases import DEFAULT
 from tests.support.driver.lab import LabDriver

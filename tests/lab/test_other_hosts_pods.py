@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from runbook.checks.preflight.members import ADD_MEMBER
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
+from runbook.restore.checks.preflight.members import ADD_MEMBER
 from tests.lab.conftest import NAME
 from tests.lab.kit import mentions
 from tests.support.driver.lab import LabDriver

@@ -10,12 +10,12 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from runbook.model.step import Probe, Step, Target
-from runbook.procedures.etcd.cluster import probe_api_ready
-from runbook.procedures.etcd.data import remove_run_files
-from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
-from runbook.procedures.etcd.procedure import probe_may_roll_back
-from runbook.procedures.etcd.steps.outage import (
+from runbook.plan.step import Probe, Step, Target
+from runbook.restore.actions.cluster import probe_api_ready
+from runbook.restore.actions.data import remove_run_files
+from runbook.restore.actions.member_probes import probe_same_data_everywhere
+from runbook.restore.procedure import probe_may_roll_back
+from runbook.restore.steps.outage import (
     StartApiServers,
     StartControllers,
     StartEtcd,
@@ -23,14 +23,8 @@ from runbook.procedures.etcd.steps.outage import (
     StopEtcd,
     SwapData,
 )
-from runbook.procedures.etcd.steps.prepare import (
-    CheckEverything,
-    LockHosts,
-    RestoreAside,
-    SaveManifests,
-    StageSnapshot,
-)
-from runbook.procedures.etcd.steps.verify import RestartKubelets, RestartWorkerKubelets, VerifyCluster
+from runbook.restore.steps.prepare import CheckEverything, LockHosts, RestoreAside, SaveManifests, StageSnapshot
+from runbook.restore.steps.verify import RestartKubelets, RestartWorkerKubelets, VerifyCluster
 from tests.lab.proofkit import DATA, MANIFESTS, objection, on_all, said, sh, succeeded
 from tests.lab.walkkit import FORWARD, Walk, a_walk, all_object, index_of, key, keys_of, objected, put
 

@@ -9,15 +9,15 @@ from pathlib import Path
 
 import pytest
 
+from runbook.control_plane.supervisors.static_pods import crictl
+from runbook.control_plane.supervisors.static_pods.supervisor import StaticPods
 from runbook.lab import Lab
-from runbook.model.plan import Timeouts
-from runbook.model.reason import BUMP_TOO_SMALL
-from runbook.model.step import Step
-from runbook.procedures.etcd.steps.outage import StartEtcd, StopApiServers, StopEtcd, SwapData
-from runbook.procedures.etcd.steps.prepare import LockHosts
-from runbook.procedures.etcd.steps.verify import RestartKubelets
-from runbook.supervisors.static_pods import crictl
-from runbook.supervisors.static_pods.supervisor import StaticPods
+from runbook.plan.plan import Timeouts
+from runbook.plan.reason import BUMP_TOO_SMALL
+from runbook.plan.step import Step
+from runbook.restore.steps.outage import StartEtcd, StopApiServers, StopEtcd, SwapData
+from runbook.restore.steps.prepare import LockHosts
+from runbook.restore.steps.verify import RestartKubelets
 from tests.lab.conftest import NAME
 from tests.lab.kit import etcd_ids
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, on_all, said, sh, succeeded

@@ -15,13 +15,13 @@ from typing import Any
 
 import pytest
 
-from runbook.cluster.member_view import planned_cluster
+from runbook.hosts.programs.member_view import planned_cluster
 from runbook.lab import Lab
 from runbook.lab.fill import connect_etcd
-from runbook.model.plan import Cluster
-from runbook.model.states import ProbeVerdict
-from runbook.model.step import Probe, Question, Result
-from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
+from runbook.plan.plan import Cluster
+from runbook.plan.states import ProbeVerdict
+from runbook.plan.step import Probe, Question, Result
+from runbook.restore.actions.member_probes import probe_same_data_everywhere
 from tests.lab.conftest import NAME
 from tests.lab.kit import ETCD_ID, etcd_ids, mentions
 from tests.lab.proofkit import (

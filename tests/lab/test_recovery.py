@@ -13,10 +13,10 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.lab.handle import WAL_DIR
-from runbook.members.recovery.disks import HostDisk, open_host_disks
-from runbook.members.recovery.rebuild import open_database
-from runbook.model.step import RunInputs, Target
-from runbook.planfile.load import load
+from runbook.plan.file.load import load
+from runbook.plan.step import RunInputs, Target
+from runbook.snapshots.members.recovery.disks import HostDisk, open_host_disks
+from runbook.snapshots.members.recovery.rebuild import open_database
 from tests.lab.kit import enlarged
 from tests.lab.moments import PARTS
 from tests.support.driver.lab import LabDriver

@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.guidance import explanation, foreign_lock
 from runbook.lab import Lab
+from runbook.operate.advice import explanation, foreign_lock
 from tests.lab.kit import mentions
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP

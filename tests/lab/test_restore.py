@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.guidance import explanation
 from runbook.lab import Lab
+from runbook.operate.advice import explanation
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
 from tests.support.journal_commands import begins, ends, reaches

@@ -14,11 +14,11 @@ from typing import Any
 import pyrage
 import pytest
 
+from runbook.engine.runs.journal import Line
 from runbook.lab import Lab
-from runbook.runs.journal import Line
-from runbook.stores.files import LocalStore
-from runbook.stores.sealing import SealedStream
-from runbook.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name
+from runbook.snapshots.stores.files import LocalStore
+from runbook.snapshots.stores.sealing import SealedStream
+from runbook.snapshots.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name
 from tests.lab.kit import mentions
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP

@@ -19,7 +19,7 @@ from tests.lab.repairkit import on
 from tests.support.bad_sync import GOOD_PASSWORD, SyncedTeam
 from tests.support.driver.lab import LabDriver
 from tests.support.ledger import Ledger
-from tests.unit.undelete.test_helm import MARKS, make_chart, make_record
+from tests.unit.revert.test_helm import MARKS, make_chart, make_record
 
 pytestmark = [
     *(pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)),

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.planfile.load import load
+from runbook.plan.file.load import load
 from tests.lab.kit import enlarged
 from tests.support.driver.lab import LabDriver
 from tests.support.lab_recovery import VALUE, kill_etcd, notes

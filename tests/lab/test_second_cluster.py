@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight.unlisted_members import KEEP_APART
+from runbook.restore.checks.preflight.unlisted_members import KEEP_APART
 from tests.lab.faults.triage.damage import _change_members, do
 from tests.lab.kit import enlarged
 from tests.lab.repairkit import members, on

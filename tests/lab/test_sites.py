@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 
-from runbook.cluster.cluster_api import ClusterApiCluster
+from runbook.hosts.programs.cluster_api import ClusterApiCluster
 from tests.lab import systems
 from tests.lab.console import sh
 from tests.support.driver.lab import LabDriver

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from runbook.backup.metrics import read as read_metrics
-from runbook.etcd_files.format.content import read
 from runbook.lab import Lab
+from runbook.snapshots.etcd_files.format.content import read
 from tests.lab.conftest import make_whole
 from tests.lab.kit import mentions
 from tests.support.driver.lab import LabDriver

@@ -15,9 +15,9 @@ import yaml
 import zstandard
 
 from runbook.backup.schedule.render import render
-from runbook.cluster.certificates import parse_certificate
+from runbook.hosts.programs.certificates import parse_certificate
 from runbook.lab import Lab
-from runbook.planfile.load import load_backup
+from runbook.plan.file.load import load_backup
 from tests.lab.podkit import Pod, image_with_runbook
 from tests.support.driver.lab import LabDriver
 

@@ -10,15 +10,15 @@ from pathlib import Path
 
 import pytest
 
-from runbook.cluster import kept_server
-from runbook.cluster.kept_server import parse_kept_version, version_question
-from runbook.etcd_files.wal.source import ReplaySource, source_of
-from runbook.etcd_files.wal.summary import Log, LogTail
+from runbook.hosts.programs import kept_server
+from runbook.hosts.programs.kept_server import parse_kept_version, version_question
 from runbook.lab import Lab
-from runbook.model.step import Probe, Target, probe
 from runbook.operate.late_rollback.rollback_source import scan_host_log
-from runbook.procedures import set_aside_data
-from runbook.procedures.etcd import host, source_snapshot
+from runbook.plan.step import Probe, Target, probe
+from runbook.restore import set_aside_data
+from runbook.restore.actions import host, source_snapshot
+from runbook.snapshots.etcd_files.wal.source import ReplaySource, source_of
+from runbook.snapshots.etcd_files.wal.summary import Log, LogTail
 from tests.lab.conftest import NAME
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, plan_of, said, sh, succeeded
 from tests.support.patience import eventually

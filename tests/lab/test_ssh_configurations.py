@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from runbook.model.trouble import HostFailureCause
+from runbook.plan.trouble import HostFailureCause
 from tests.lab import ssh_kit
 from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, Laptop, ask
 from tests.support.ssh_policies import POLICY, RED_HAT

@@ -22,11 +22,11 @@ from runbook.hosts import upload as transfer
 from runbook.hosts.parallel import SshHosts, connect
 from runbook.hosts.session import ExitedEarly, Session
 from runbook.hosts.throughput import measure
-from runbook.model.plan import Node, Paths, RestorePlan, Snapshot, Ssh
-from runbook.model.step import Action, Command, Result, RunInputs, Target, Upload
-from runbook.model.transport import Claim
-from runbook.model.trouble import HostFailureCause
-from runbook.stores.copying.host_files import script_output
+from runbook.plan.plan import Node, Paths, RestorePlan, Snapshot, Ssh
+from runbook.plan.step import Action, Command, Result, RunInputs, Target, Upload
+from runbook.plan.transport import Claim
+from runbook.plan.trouble import HostFailureCause
+from runbook.snapshots.stores.copying.host_files import script_output
 from tests.lab import ssh_kit
 from tests.lab.hosts_kit import ListRecorder
 from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, SECRET, Laptop, ask

@@ -11,7 +11,7 @@ import pytest
 
 from runbook.base.waits import WAITS
 from runbook.lab import Lab
-from runbook.procedures.replay import replay
+from runbook.operate.replay import replay
 from tests.lab.unread import Unread
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from runbook.backup import metrics
-from runbook.cluster.identity import EMPTY, KUBEADM_CONFIG
+from runbook.hosts.programs.identity import EMPTY, KUBEADM_CONFIG
 from runbook.lab import Lab
 from tests.support.driver.lab import LabDriver
 from tests.support.lab_follower import _put

@@ -14,10 +14,10 @@ from runbook.base.waits import WAITS
 from runbook.hosts.connecting import plan_targets
 from runbook.hosts.parallel import connect
 from runbook.lab import Lab
-from runbook.model.step import RunInputs
-from runbook.model.transport import Claim
-from runbook.planfile.load import load
-from runbook.view.progress import waiting
+from runbook.operate.view.progress import waiting
+from runbook.plan.file.load import load
+from runbook.plan.step import RunInputs
+from runbook.plan.transport import Claim
 from tests.support.driver.lab import LabDriver
 from tests.support.patience import scale_seconds
 from tests.support.terminal_run import QUESTION, typed_run

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from runbook.etcd_files.format import content
-from runbook.etcd_files.format.integrity import inspect_file
-from runbook.etcd_files.wal.reader import WalReader
-from runbook.etcd_files.wal.source import ReplaySource
-from runbook.etcd_files.wal.summary import LogTail, highest_revision
-from runbook.procedures.etcd import scripts
+from runbook.restore import scripts
+from runbook.snapshots.etcd_files.format import content
+from runbook.snapshots.etcd_files.format.integrity import inspect_file
+from runbook.snapshots.etcd_files.wal.reader import WalReader
+from runbook.snapshots.etcd_files.wal.source import ReplaySource
+from runbook.snapshots.etcd_files.wal.summary import LogTail, highest_revision
 from tests.support import real_member
 from tests.support.local_databases import read_database
 from tests.support.local_hosts import LocalHosts

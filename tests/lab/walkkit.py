@@ -13,13 +13,13 @@ from pathlib import Path
 from typing import Any
 
 from runbook.lab import Lab
-from runbook.model.check import CheckStep
-from runbook.model.plan import Plan, Timeouts
-from runbook.model.states import ProbeVerdict
-from runbook.model.step import Action, Probe, Scope, Step, Target
-from runbook.procedures.etcd.steps import STEPS
-from runbook.procedures.etcd.steps.outage import StopEtcd, SwapData
-from runbook.procedures.etcd.steps.prepare import RestoreAside
+from runbook.plan.check import CheckStep
+from runbook.plan.plan import Plan, Timeouts
+from runbook.plan.states import ProbeVerdict
+from runbook.plan.step import Action, Probe, Scope, Step, Target
+from runbook.restore.steps import STEPS
+from runbook.restore.steps.outage import StopEtcd, SwapData
+from runbook.restore.steps.prepare import RestoreAside
 from tests.lab.conftest import NAME
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, on_all, plan_of, said, sh, succeeded
 from tests.support.patience import PATIENT, eventually

@@ -3,8 +3,8 @@
 import subprocess
 from pathlib import Path
 
-from runbook.model.sequels import fill_upload
-from runbook.model.step import Command, Result
+from runbook.plan.sequels import fill_upload
+from runbook.plan.step import Command, Result
 
 
 def run(command, env=None) -> Result:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.cluster.admission import suspend_command
+from runbook.hosts.programs.admission import suspend_command
 
 NAME = "check.example.com"
 FAILURE = f'Error from server (InternalError): Internal error occurred: failed calling webhook "{NAME}": no endpoints'

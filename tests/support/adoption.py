@@ -10,17 +10,17 @@ from pathlib import Path
 
 import pytest
 
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.replicas import JOURNAL_FILE
 from runbook.hosts import remote_script
-from runbook.model.plan import Paths, Ssh
-from runbook.model.step import Command, Result, Target
-from runbook.model.transport import Claim, FileChunk
 from runbook.operate.adopt import takeover
 from runbook.operate.adopt.host_copies import AdoptRequest
-from runbook.procedures.etcd import steps as kubeadm
-from runbook.procedures.replay import replay
-from runbook.runs import directory as runs
-from runbook.runs.journal import Journal
-from runbook.runs.replicas import JOURNAL_FILE
+from runbook.operate.replay import replay
+from runbook.plan.plan import Paths, Ssh
+from runbook.plan.step import Command, Result, Target
+from runbook.plan.transport import Claim, FileChunk
+from runbook.restore import steps as kubeadm
 from tests.support.script_host import end, pieces
 
 RUN = "prod-20260409t140000z-0001"
@@ -149,8 +149,8 @@ class AdoptionScene:
         return [result.code for result in answers.values()]
 
     def everyone(self, run: runs.Run) -> list[Target]:
-        from runbook.model.step import RunInputs
-        from runbook.planfile import load as planfile
+        from runbook.plan.file import load as planfile
+        from runbook.plan.step import RunInputs
 
         plan, _ = planfile.read(self.text, run.plan_path, base=self.root)
         return [Target(plan, RunInputs(run=RUN), node) for node in plan.nodes]

@@ -7,10 +7,10 @@ from typing import Any
 
 from runbook.backup.capture import TIDY
 from runbook.backup.unfinished_run import READ_JOURNAL
-from runbook.checks.preflight import etcd_tools
-from runbook.cluster import key_listing, open_database, tools
-from runbook.model.step import Command, Result, Target
-from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
+from runbook.control_plane.facts.discovering.setup import READ_LOCK_SCRIPT
+from runbook.hosts.programs import key_listing, open_database, tools
+from runbook.plan.step import Command, Result, Target
+from runbook.restore.checks.preflight import etcd_tools
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, healthy_answer
 
 

@@ -11,8 +11,8 @@ import jsonschema
 import yaml
 
 from runbook.backup.schedule.render import render
-from runbook.model.backup_plan import Backup
-from runbook.planfile.load import load_backup
+from runbook.plan.backup_plan import Backup
+from runbook.plan.file.load import load_backup
 
 SCHEMAS = Path(__file__).parent / "samples/kubernetes"
 VERSIONS = ("1.27.0", "1.37.0")

@@ -8,14 +8,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from runbook.checks.preflight import data_directory
-from runbook.cluster import certificate_files, outside_members
-from runbook.model.finding import Severity
-from runbook.model.plan import Snapshot
-from runbook.model.step import Result, Target
-from runbook.supervisors.static_pods import manifest_files
-from runbook.survey.collectors import disks
-from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
+from runbook.control_plane.facts.collectors import disks
+from runbook.control_plane.facts.discovering.setup import READ_LOCK_SCRIPT
+from runbook.control_plane.supervisors.static_pods import manifest_files
+from runbook.hosts.programs import certificate_files, outside_members
+from runbook.plan.finding import Severity
+from runbook.plan.plan import Snapshot
+from runbook.plan.step import Result, Target
+from runbook.restore.checks.preflight import data_directory
 from tests.support.healthy_cluster import (
     PLAN,
     Change,

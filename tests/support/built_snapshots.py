@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.etcd_files.format import content
+from runbook.snapshots.etcd_files.format import content
 from tests.support.members import Member
 
 ALL = {"/early", "/late"}

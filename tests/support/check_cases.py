@@ -19,12 +19,12 @@ from typing import Any
 import yaml
 
 from runbook.base.shell import Script
-from runbook.cluster import certificate_files
-from runbook.model.finding import Finding, reference_of_check
-from runbook.model.own_step import OwnStep
-from runbook.model.plan import Plan
-from runbook.model.step import Command, Result, Target
-from runbook.supervisors.static_pods import manifest_files
+from runbook.control_plane.supervisors.static_pods import manifest_files
+from runbook.hosts.programs import certificate_files
+from runbook.plan.finding import Finding, reference_of_check
+from runbook.plan.own_step import OwnStep
+from runbook.plan.plan import Plan
+from runbook.plan.step import Command, Result, Target
 from tests.support.healthy_cluster import (
     PLAN,
     certificate,

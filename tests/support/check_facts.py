@@ -1,9 +1,9 @@
 """Give one check its facts, from the answers that a test has written down."""
 
-from runbook.checks.surveyed import SurveyAnswers
-from runbook.model.check import plan_hosts
-from runbook.model.step import Result, RunInputs, Target
-from runbook.survey.collecting import CollectorJob, Visit
+from runbook.control_plane.checks.surveyed import SurveyAnswers
+from runbook.control_plane.facts.collecting import CollectorJob, Visit
+from runbook.plan.check import plan_hosts
+from runbook.plan.step import Result, RunInputs, Target
 
 OWN = None
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from runbook.model.check import Check
-from runbook.procedures.registry import sample_procedures
+from runbook.operate.registry import sample_procedures
+from runbook.plan.check import Check
 
 LISTS = {checks.name: checks for one in sample_procedures() for checks in one.check_lists}
 

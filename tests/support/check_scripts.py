@@ -6,9 +6,9 @@ import os
 import subprocess
 from pathlib import Path
 
-from runbook.checks.runner import run_locally
 from runbook.hosts.commands import read_only_script
-from runbook.model.step import Result
+from runbook.plan.step import Result
+from runbook.restore.checks.runner import run_locally
 
 
 def sh(text: str, *words: str | Path, path: str = "") -> Result:

@@ -1,8 +1,8 @@
 """Run one collector of the survey on prepared answers."""
 
-from runbook.model.plan import Plan
-from runbook.model.step import Result, RunInputs, Target
-from runbook.survey.collecting import Visit
+from runbook.control_plane.facts.collecting import Visit
+from runbook.plan.plan import Plan
+from runbook.plan.step import Result, RunInputs, Target
 from tests.support.survey_cases import facts_of
 
 

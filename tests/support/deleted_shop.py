@@ -5,14 +5,14 @@ import json
 import tempfile
 import uuid
 
-from runbook.comparison.changes import Changes
-from runbook.comparison.summary import summarize
-from runbook.etcd_files.objects.index import Index, WantedKeys
-from runbook.members.recovery.rebuild import open_database
-from runbook.undelete import cluster_objects, parcel
-from runbook.undelete.deletion import capture
-from runbook.undelete.item import id_of
-from runbook.undelete.packing import ParcelBuilder
+from runbook.revert.objects import cluster_objects, parcel
+from runbook.revert.objects.deletion import capture
+from runbook.revert.objects.item import id_of
+from runbook.revert.objects.packing import ParcelBuilder
+from runbook.snapshots.comparison.changes import Changes
+from runbook.snapshots.comparison.summary import summarize
+from runbook.snapshots.etcd_files.objects.index import Index, WantedKeys
+from runbook.snapshots.members.recovery.rebuild import open_database
 from tests.support import repair_plans
 from tests.support.snapshot_file import keyspace
 

@@ -10,23 +10,23 @@ from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 
-from runbook.checks.preflight import client_access, etcd_tools
-from runbook.cluster import certificate_files, member_database, tools
-from runbook.discovery import surveying
-from runbook.discovery.draft import Draft
-from runbook.discovery.plan_writer import render
-from runbook.discovery.validation import make_draft
-from runbook.model.plan import Node, Paths, Plan, Ssh
-from runbook.model.step import Command, Result, Target
-from runbook.planfile import load as planfile
-from runbook.sources.copies.search import SEARCH_SCRIPT
-from runbook.supervisors.static_pods import manifest_files
-from runbook.survey.collecting import Visit, collect
-from runbook.survey.collectors import machine
-from runbook.survey.discovering import data, setup
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.setup import HostSetup
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.collecting import Visit, collect
+from runbook.control_plane.facts.collectors import machine
+from runbook.control_plane.facts.discovering import data, setup
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.setup import HostSetup
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.control_plane.supervisors.static_pods import manifest_files
+from runbook.hosts.programs import certificate_files, member_database, tools
+from runbook.plan.file import load as planfile
+from runbook.plan.plan import Node, Paths, Plan, Ssh
+from runbook.plan.step import Command, Result, Target
+from runbook.restore.checks.preflight import client_access, etcd_tools
+from runbook.snapshots.sources.copies.search import SEARCH_SCRIPT
+from runbook.triage.plan_writing import surveying
+from runbook.triage.plan_writing.draft import Draft
+from runbook.triage.plan_writing.plan_writer import render
+from runbook.triage.plan_writing.validation import make_draft
 from tests.support.healthy_cluster import (
     LIVING,
     NODES,

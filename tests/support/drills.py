@@ -15,8 +15,8 @@ import yaml
 from runbook.drill import level_data, programs
 from runbook.drill.record import DrillRecord, Json
 from runbook.drill.sandbox import Sandbox, sandbox
-from runbook.sources.opening.flaws import Use
-from runbook.sources.opening.opener import open_snapshot
+from runbook.snapshots.sources.opening.flaws import Use
+from runbook.snapshots.sources.opening.opener import open_snapshot
 from tests.support.driver.in_process import invoke
 from tests.support.events import check_events
 from tests.support.patience import PATIENT

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from runbook.members.recovery import at_the_stop
-from runbook.members.recovery.disks import CopiedDisk
+from runbook.snapshots.members.recovery import at_the_stop
+from runbook.snapshots.members.recovery.disks import CopiedDisk
 from tests.support.members import Member
 
 

@@ -13,8 +13,8 @@ from runbook.base.text import rfc3339
 from runbook.drill.evidence import archive
 from runbook.drill.evidence.statement import SUFFIX, build_statement
 from runbook.drill.record import DrillRecord, Json
-from runbook.model.drill_plan import Drill
-from runbook.model.plan import StoreLocation
+from runbook.plan.drill_plan import Drill
+from runbook.plan.plan import StoreLocation
 
 EXAMPLE = Path(__file__).parents[2] / "plans/fleet.yaml"
 

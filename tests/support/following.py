@@ -15,11 +15,11 @@ import yaml
 from runbook.backup.follow import member as followed
 from runbook.backup.follow.follower import Follower
 from runbook.backup.member_choice import targets
-from runbook.model.backup_plan import Backup
-from runbook.model.plan import Plan
-from runbook.model.step import Command, Result
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
-from runbook.planfile.load import load
+from runbook.plan.backup_plan import Backup
+from runbook.plan.file.load import load
+from runbook.plan.plan import Plan
+from runbook.plan.step import Command, Result
 from tests.support.backup_plan import NODES, make_backup_plan
 from tests.support.members import Json, Member
 from tests.support.store import IDENTITY, PUBLIC, FilledStore

@@ -6,8 +6,8 @@ import re
 import shlex
 import subprocess
 
-from runbook.procedures.replay import replay_run
-from runbook.runs.directory import all_runs
+from runbook.engine.runs.directory import all_runs
+from runbook.operate.replay import replay_run
 
 LOCAL_PROGRAMS = ("cp", "df", "ls")
 """The tests run these as printed. They run no `ssh`, because the fake hosts have the addresses of real ones."""

@@ -1,6 +1,6 @@
 """Two histories of real members: one was started with --force-new-cluster, after the others had gone on."""
 
-from runbook.etcd_files.wal import records
+from runbook.snapshots.etcd_files.wal import records
 from tests.support.members import disks_of
 
 

@@ -4,7 +4,7 @@ import hashlib
 import json
 from pathlib import Path
 
-from runbook.planfile import load as planfile
+from runbook.plan.file import load as planfile
 from tests.support.cron_backups import at_revision
 
 GOOD = at_revision(1000)

@@ -6,7 +6,7 @@ import json
 import shutil
 from typing import Any
 
-from runbook.runs.signing import PUBLIC_KEY_FIELD
+from runbook.engine.runs.signing import PUBLIC_KEY_FIELD
 from tests.support.adoption import HOSTS, AdoptionScene, journal_up_to
 from tests.support.journal_chain import append_chained, make_key
 

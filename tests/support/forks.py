@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 
-from runbook.model.fork import Fork
-from runbook.stores import fork_records
+from runbook.plan.fork import Fork
+from runbook.snapshots.stores import fork_records
 
 BUMP = 1_000_000_000
 HOUR = 3600

@@ -7,17 +7,17 @@ import subprocess
 from dataclasses import replace
 from functools import cache
 
-from runbook.checks.facts.cluster import CLUSTER_VIEW, parse_cluster_view
-from runbook.checks.facts.host import CONFIG
-from runbook.checks.repair.former_manifests import FormerManifests
-from runbook.cluster.etcd import answering_endpoints
+from runbook.control_plane.checks.facts.cluster import CLUSTER_VIEW, parse_cluster_view
+from runbook.control_plane.checks.facts.host import CONFIG
+from runbook.control_plane.supervisors.kubeadm.reverting import host as questions
+from runbook.control_plane.supervisors.kubeadm.reverting.search import ManifestSearch
+from runbook.control_plane.supervisors.observing import FILE_KINDS
+from runbook.hosts.programs.etcd import answering_endpoints
 from runbook.lab.layout import make_hosts
 from runbook.lab.manifests import manifests
-from runbook.model.finding import Severity
-from runbook.model.step import Result, RunInputs, Target
-from runbook.supervisors.kubeadm.reverting import host as questions
-from runbook.supervisors.kubeadm.reverting.search import ManifestSearch
-from runbook.supervisors.observing import FILE_KINDS
+from runbook.plan.finding import Severity
+from runbook.plan.step import Result, RunInputs, Target
+from runbook.repair.checks.former_manifests import FormerManifests
 from tests.support import repair_plans
 from tests.support.check_facts import survey_answers
 from tests.support.snapshot_file import keyspace

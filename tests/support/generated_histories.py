@@ -10,16 +10,16 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from types import SimpleNamespace
 
-from runbook.checks.runner import run_locally
-from runbook.cluster import key_listing
-from runbook.comparison.changes import Changes
-from runbook.model.generation import REVISION_MARGIN, Generation
-from runbook.model.plan import Recovery, Snapshot, Verify
-from runbook.model.recovery_report import RecoveryReport
-from runbook.model.step import Result, Target
+from runbook.engine.runs.run_history import RunHistory
+from runbook.hosts.programs import key_listing
 from runbook.operate.consent.discarded_writes import count_discarded
-from runbook.procedures.set_aside_data import set_aside_data_dir
-from runbook.runs.run_history import RunHistory
+from runbook.plan.generation import REVISION_MARGIN, Generation
+from runbook.plan.plan import Recovery, Snapshot, Verify
+from runbook.plan.recovery_report import RecoveryReport
+from runbook.plan.step import Result, Target
+from runbook.restore.checks.runner import run_locally
+from runbook.restore.set_aside_data import set_aside_data_dir
+from runbook.snapshots.comparison.changes import Changes
 from tests.support.fake.sessions import PROCEDURE
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, change_answer, fixed_answer
 from tests.support.healthy_findings import findings_of_check

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from runbook.model.plan import Plan
-from runbook.model.repairs import KINDS, ClearAlarm
-from runbook.planfile import load as planfile
+from runbook.plan.file import load as planfile
+from runbook.plan.plan import Plan
+from runbook.plan.repairs import KINDS, ClearAlarm
 from tests.support import repair_plans
 
 RESTORES = ("restore", "rollback", "newMachines")

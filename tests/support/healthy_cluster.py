@@ -27,9 +27,43 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from runbook.base.shell import Script
-from runbook.checks import step_syntax
-from runbook.checks.facts.host import API_URLS_SCRIPT
-from runbook.checks.preflight import (
+from runbook.control_plane.checks.facts.host import API_URLS_SCRIPT
+from runbook.control_plane.checks.silent_servers import LOG_AGE_SCRIPT
+from runbook.control_plane.facts import credentials
+from runbook.control_plane.facts.collectors import api, disks, kubelet, machine, member, routes, services, writes
+from runbook.control_plane.facts.discovering import data, setup
+from runbook.control_plane.supervisors import access, flag_trial, observing
+from runbook.control_plane.supervisors.static_pods import manifest_files, observer
+from runbook.control_plane.supervisors.static_pods.blank_host import IS_BLANK_SCRIPT
+from runbook.control_plane.supervisors.static_pods.observer import probes
+from runbook.control_plane.supervisors.systemd.scripts import STATE
+from runbook.hosts.address import Address
+from runbook.hosts.programs import (
+    add_ons,
+    below_prefix,
+    certificate_files,
+    data_location,
+    identity,
+    kept_data,
+    member_behind,
+    member_database,
+    outside_members,
+    tools,
+)
+from runbook.hosts.programs import clients as kube
+from runbook.hosts.programs import etcd as parse
+from runbook.hosts.programs.host_config import HostConfig
+from runbook.hosts.programs.key_listing import LIST_SCRIPT
+from runbook.hosts.programs.ports import REACH_SCRIPT
+from runbook.plan.check import plan_hosts
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.network_address import parse_ip_address
+from runbook.plan.plan import Cluster, Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts, Verify, Worker
+from runbook.plan.services import CONTROLLERS
+from runbook.plan.step import Action, Command, Result, RunInputs, Target
+from runbook.plan.transport import CommandRecorder
+from runbook.restore.checks import step_syntax
+from runbook.restore.checks.preflight import (
     api_servers,
     client_access,
     connectivity,
@@ -47,48 +81,14 @@ from runbook.checks.preflight import (
     workspace,
     workspace_programs,
 )
-from runbook.checks.runner import inspect
-from runbook.checks.silent_servers import LOG_AGE_SCRIPT
-from runbook.checks.static_pods import kubelets, listeners, manifests, new_directory
-from runbook.checks.verify import etcd, restored_data, workloads
-from runbook.cluster import (
-    add_ons,
-    below_prefix,
-    certificate_files,
-    data_location,
-    identity,
-    kept_data,
-    member_behind,
-    member_database,
-    outside_members,
-    tools,
-)
-from runbook.cluster import clients as kube
-from runbook.cluster import etcd as parse
-from runbook.cluster.host_config import HostConfig
-from runbook.cluster.key_listing import LIST_SCRIPT
-from runbook.cluster.ports import REACH_SCRIPT
-from runbook.etcd_files.format.content import read
-from runbook.etcd_files.format.integrity import inspect_file
-from runbook.hosts.address import Address
-from runbook.members import remote_database, replaced_objects
-from runbook.model.check import plan_hosts
-from runbook.model.finding import Finding, Severity
-from runbook.model.network_address import parse_ip_address
-from runbook.model.plan import Cluster, Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts, Verify, Worker
-from runbook.model.services import CONTROLLERS
-from runbook.model.step import Action, Command, Result, RunInputs, Target
-from runbook.model.transport import CommandRecorder
-from runbook.sources.copies.search import SEARCH_SCRIPT
-from runbook.sources.opening.on_node import Fetched, HostSnapshot
-from runbook.supervisors import access, flag_trial, observing
-from runbook.supervisors.static_pods import manifest_files, observer
-from runbook.supervisors.static_pods.blank_host import IS_BLANK_SCRIPT
-from runbook.supervisors.static_pods.observer import probes
-from runbook.supervisors.systemd.scripts import STATE
-from runbook.survey import credentials
-from runbook.survey.collectors import api, disks, kubelet, machine, member, routes, services, writes
-from runbook.survey.discovering import data, setup
+from runbook.restore.checks.runner import inspect
+from runbook.restore.checks.static_pods import kubelets, listeners, manifests, new_directory
+from runbook.restore.checks.verify import etcd, restored_data, workloads
+from runbook.snapshots.etcd_files.format.content import read
+from runbook.snapshots.etcd_files.format.integrity import inspect_file
+from runbook.snapshots.members import remote_database, replaced_objects
+from runbook.snapshots.sources.copies.search import SEARCH_SCRIPT
+from runbook.snapshots.sources.opening.on_node import Fetched, HostSnapshot
 from tests.support.check_lists import LISTS
 from tests.support.fake.clock import FakeClock
 

@@ -4,14 +4,14 @@ import functools
 import json
 from dataclasses import replace
 
-from runbook.cluster import certificate_files, node_listing
-from runbook.model.plan import Node, Plan
-from runbook.model.step import Result, Target
-from runbook.survey.collecting import Visit, collect
-from runbook.survey.discovering.setup import SETUP
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, MemberListEntry
-from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.survey.subjects import collectors
+from runbook.control_plane.facts.collecting import Visit, collect
+from runbook.control_plane.facts.discovering.setup import SETUP
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState, MemberFacts, MemberListEntry
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.subjects import collectors
+from runbook.hosts.programs import certificate_files, node_listing
+from runbook.plan.plan import Node, Plan
+from runbook.plan.step import Result, Target
 from tests.support.healthy_cluster import NOW, RUN_INPUTS, WORKERS, HealthyHosts, certificates_text, change_answer
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan
 from tests.support.healthy_cluster import Change, findings
 
 

@@ -1,6 +1,6 @@
 """The objects of a copy, given by their names and revisions."""
 
-from runbook.etcd_files.format import inventory
+from runbook.snapshots.etcd_files.format import inventory
 
 
 def packed(objects):

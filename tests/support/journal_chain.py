@@ -6,8 +6,8 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from runbook.runs.journal import FIRST_PREV, line_sha256
-from runbook.runs.signing import PUBLIC_KEY_FIELD, SigningKey
+from runbook.engine.runs.journal import FIRST_PREV, line_sha256
+from runbook.engine.runs.signing import PUBLIC_KEY_FIELD, SigningKey
 
 AT = "2026-04-09T14:00:00Z"
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from runbook.runs.journal import Line
+from runbook.engine.runs.journal import Line
 
 
 def begins(step: str, host: str = "") -> Callable[[Line], bool]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from runbook.runs.journal import Line
+from runbook.engine.runs.journal import Line
 from tests.support.fake.sessions import RUN
 
 HEADER: dict[str, Any] = {"run": RUN, "plan": "fake", "nodes": ["m1", "m2", "m3"], "plan_file": "/srv/my plan.yaml"}

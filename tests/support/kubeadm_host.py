@@ -12,8 +12,8 @@ import yaml
 from runbook.lab.layout import Host
 from runbook.lab.manifests import manifests
 from runbook.lab.pki import ClusterPki
-from runbook.model.sequels import ask_one
-from runbook.model.step import Result
+from runbook.plan.sequels import ask_one
+from runbook.plan.step import Result
 from tests.support.acting import run
 
 TOP = "/etc/kubernetes"

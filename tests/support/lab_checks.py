@@ -12,15 +12,15 @@ from pathlib import Path
 import pytest
 
 from runbook.base.clock import RealClock
-from runbook.checks.runner import inspect
-from runbook.cluster.etcd_versions import KNOWN_BUGS
 from runbook.hosts.parallel import connect
+from runbook.hosts.programs.etcd_versions import KNOWN_BUGS
 from runbook.lab import Lab
-from runbook.model.check import Check, CheckList
-from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts
-from runbook.model.step import RunInputs, Target
-from runbook.model.transport import Claim
+from runbook.plan.check import Check, CheckList
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.plan import Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.transport import Claim
+from runbook.restore.checks.runner import inspect
 from tests.support.check_lists import all_checks
 from tests.support.patience import PATIENT
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.model.step import Result, Upload
+from runbook.plan.step import Result, Upload
 from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder
 
 DEST = f"{RUN_DIR}/it's the file"

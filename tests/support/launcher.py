@@ -53,7 +53,7 @@ def command(*words: str | Path, gate: Gate | None = None) -> list[str]:
 
 
 def _wait_at(knock: Path) -> None:
-    from runbook.runs.journal import Journal
+    from runbook.engine.runs.journal import Journal
 
     append, parent = Journal.append, os.getppid()
 

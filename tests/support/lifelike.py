@@ -15,14 +15,14 @@ from typing import Any, NamedTuple
 
 import pytest
 
-from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.model.check import CheckList
-from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs
-from runbook.procedures.replay import replay
-from runbook.runs.journal import Line, scan
-from runbook.view.report import document, html
+from runbook.engine.runs.journal import Line, scan
+from runbook.operate.replay import replay
+from runbook.operate.view.report import document, html
+from runbook.plan.check import CheckList
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.plan import Plan
+from runbook.plan.step import RunInputs
+from runbook.restore.checks.preflight.data_loss import WhatIsLost
 from tests.support.fake.hosts import FakeHosts, FaultInjector
 from tests.support.fake.sessions import RUN, SHA256, Simulation, plan
 from tests.support.journal_chain import append_chained, make_key

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from runbook.discovery import init
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
 from runbook.triage import run
 from runbook.triage.examine import TriageOptions
+from runbook.triage.plan_writing import init
 from tests.support.driver.discovery import ALL, DiscoveryDriver
 
 BACKUP = SnapshotCandidate("s3://example-etcd-backups/prod-eu1/etcd-20260409-140000.db", revision=700)

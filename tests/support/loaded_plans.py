@@ -7,9 +7,9 @@ from typing import Any
 
 import yaml
 
-from runbook.model.plan import Plan
-from runbook.planfile.load import read
-from runbook.planfile.schema import resolve_ref, schema
+from runbook.plan.file.load import read
+from runbook.plan.file.schema import resolve_ref, schema
+from runbook.plan.plan import Plan
 
 ROOT = Path(__file__).parents[2]
 

@@ -6,16 +6,16 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.errors import RunbookError
-from runbook.discovery import snapshot_argument
-from runbook.model.fork import Forks
-from runbook.model.step import Result
-from runbook.sources.copies import search
-from runbook.sources.foreign.belonging import WantedCluster
-from runbook.stores.base import SEARCH_DEPTH
-from runbook.stores.files import LocalStore
-from runbook.survey.copies.backups import Backups, SearchedHost
-from runbook.survey.copies.gathering import CopyLocations
+from runbook.control_plane.facts.copies.backups import Backups, SearchedHost
+from runbook.control_plane.facts.copies.gathering import CopyLocations
+from runbook.plan.fork import Forks
+from runbook.plan.step import Result
+from runbook.snapshots.sources.copies import search
+from runbook.snapshots.sources.foreign.belonging import WantedCluster
+from runbook.snapshots.stores.base import SEARCH_DEPTH
+from runbook.snapshots.stores.files import LocalStore
 from runbook.triage import best_copy
+from runbook.triage.plan_writing import snapshot_argument
 
 
 def arguments(part, data="/no/data", places=(), *, work=(), workspace="/no/runs", user=0, most=search.MAX_FILES):

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import contextlib
 
-from runbook.members.recovery.byte_sources import CommandSource
-from runbook.members.recovery.disks import Disk
+from runbook.snapshots.members.recovery.byte_sources import CommandSource
+from runbook.snapshots.members.recovery.disks import Disk
 from tests.support.local_hosts import LocalHosts
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
 
-from runbook.model.step import Action, Command, Result
-from runbook.model.transport import CommandRecorder
+from runbook.plan.step import Action, Command, Result
+from runbook.plan.transport import CommandRecorder
 
 
 class LocalHosts:

@@ -3,12 +3,12 @@
 import copy
 import json
 
-from runbook.changes.grouping import group_changes
-from runbook.changes.log import ChangeLog
-from runbook.etcd_files.wal.entries import Entries
-from runbook.etcd_files.wal.records import NORMAL, RaftEntry
-from runbook.members.recovery.history import LoggedWrites
-from runbook.members.recovery.moment import rfc3339
+from runbook.revert.changes.grouping import group_changes
+from runbook.snapshots.etcd_files.wal.entries import Entries
+from runbook.snapshots.etcd_files.wal.records import NORMAL, RaftEntry
+from runbook.snapshots.members.recovery.change_log import ChangeLog
+from runbook.snapshots.members.recovery.history import LoggedWrites
+from runbook.snapshots.members.recovery.moment import rfc3339
 from tests.support.wal import proto
 
 THEN = 1775743200  # 2026-04-09T14:00:00Z

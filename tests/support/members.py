@@ -16,11 +16,11 @@ from typing import Any
 
 from runbook.drill import programs
 from runbook.drill.sandbox import Sandbox, free_ports, sandbox
-from runbook.members.recovery import sources
-from runbook.members.recovery.disks import CopiedDisk
-from runbook.model.plan import Recovery
-from runbook.model.recovery_report import RecoveryReport
-from runbook.model.recovery_url import FRESHEST
+from runbook.plan.plan import Recovery
+from runbook.plan.recovery_report import RecoveryReport
+from runbook.plan.recovery_url import FRESHEST
+from runbook.snapshots.members.recovery import sources
+from runbook.snapshots.members.recovery.disks import CopiedDisk
 
 Json = dict[str, Any]
 

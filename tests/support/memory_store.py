@@ -8,9 +8,9 @@ from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base.text import rfc3339
-from runbook.members.followed.segment import Header, Segment
-from runbook.stores.base import FULL, AlreadyThere, NotThere, Store, StoreEntry, StoreTrouble
-from runbook.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name, segment_name
+from runbook.snapshots.members.followed.segment import Header, Segment
+from runbook.snapshots.stores.base import FULL, AlreadyThere, NotThere, Store, StoreEntry, StoreTrouble
+from runbook.snapshots.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name, segment_name
 
 DATA = b"data"
 SHA256 = hashlib.sha256(DATA).hexdigest()

@@ -24,8 +24,8 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 import pytest
 
-from runbook.model.plan import StoreLocation
-from runbook.stores import buckets
+from runbook.plan.plan import StoreLocation
+from runbook.snapshots.stores import buckets
 from tests.integration.stores.servers import isolate, no_metadata
 from tests.support.waits import set_waits
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.cluster import mounts
+from runbook.hosts.programs import mounts
 
 
 def unmounted_here(monkeypatch, scratch, point, options="nofail"):

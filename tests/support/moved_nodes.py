@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from pathlib import Path
 
-from runbook.model.step import Result
-from runbook.planfile import load as planfile
+from runbook.plan.file import load as planfile
+from runbook.plan.step import Result
 from tests.support import repair_plans
 
 

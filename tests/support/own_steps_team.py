@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 from runbook.hosts.local_command import run_locally
-from runbook.model.step import Command, Result
-from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.operation import EtcdOperation
+from runbook.plan.step import Command, Result
+from runbook.plan.transport import HOST_LOCK_PATH
 from tests.support.driver.fake import PLAN, FakeDriver
 from tests.support.fake.hosts import FakeHosts
 from tests.support.fake.own_steps import StepLedger

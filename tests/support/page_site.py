@@ -17,14 +17,14 @@ from typing import Any
 
 import pytest
 
-from runbook.model.plan import Plan
-from runbook.procedures.replay import replay, replay_run
-from runbook.runs.directory import EngineProcess, Run
-from runbook.runs.journal import Line
-from runbook.runs.signing import as_text
-from runbook.view.status_page.access import PageAccess
-from runbook.view.status_page.content import PageContent, build_content
-from runbook.view.status_page.server import PageServer, render_page
+from runbook.engine.runs.directory import EngineProcess, Run
+from runbook.engine.runs.journal import Line
+from runbook.engine.runs.signing import as_text
+from runbook.operate.replay import replay, replay_run
+from runbook.operate.view.status_page.access import PageAccess
+from runbook.operate.view.status_page.content import PageContent, build_content
+from runbook.operate.view.status_page.server import PageServer, render_page
+from runbook.plan.plan import Plan
 from tests.support import lifelike
 
 ENGINE = EngineProcess(4711, "ops@laptop", "2026-04-09T14:02:11Z")

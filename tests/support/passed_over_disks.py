@@ -7,14 +7,14 @@ import json
 from dataclasses import dataclass
 
 from runbook.base import scratch
-from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.requests import REVOKE
-from runbook.members.recovery.disks import CopiedDisk
-from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.rebuild import open_database
-from runbook.members.recovery.sources import build_from_members
-from runbook.model.plan import Recovery
-from runbook.survey.copies.member_data import judge_disks
+from runbook.control_plane.facts.copies.member_data import judge_disks
+from runbook.plan.plan import Recovery
+from runbook.snapshots.etcd_files.wal import records
+from runbook.snapshots.etcd_files.wal.requests import REVOKE
+from runbook.snapshots.members.recovery.disks import CopiedDisk
+from runbook.snapshots.members.recovery.keyspace import Keyspace
+from runbook.snapshots.members.recovery.rebuild import open_database
+from runbook.snapshots.members.recovery.sources import build_from_members
 from tests.support.snapshot_file import keyspace
 from tests.support.wal import CLUSTER, LogFiles, proto, put
 from tests.support.written_disks import CONFIG, THREE, url

@@ -6,11 +6,11 @@ import json
 import tempfile
 from dataclasses import dataclass, replace
 
-from runbook.comparison.protection.choice import choose_edits, list_candidates
-from runbook.comparison.protection.stored_objects import RestoredObjects
-from runbook.comparison.protection.transactions import PackedEdits, pack_edits
-from runbook.members.recovery.rebuild import open_database
-from runbook.model.edits import ChosenEdits
+from runbook.plan.edits import ChosenEdits
+from runbook.snapshots.comparison.protection.choice import choose_edits, list_candidates
+from runbook.snapshots.comparison.protection.stored_objects import RestoredObjects
+from runbook.snapshots.comparison.protection.transactions import PackedEdits, pack_edits
+from runbook.snapshots.members.recovery.rebuild import open_database
 from tests.support.snapshot_file import keyspace
 
 DELETED = {"deletionTimestamp": "2026-04-09T14:00:00Z"}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.cluster.key_listing import LIST_SCRIPT
+from runbook.hosts.programs.key_listing import LIST_SCRIPT
 from tests.support.healthy_cluster import change_answer, fixed_answer, listing
 
 

@@ -1,7 +1,7 @@
 """The question before a restore, with the stakes that the flow works out from the same findings."""
 
 from runbook.operate.consent.plan_stakes import stakes_of_plan
-from runbook.view.preview import question, restore
+from runbook.operate.view.preview import question, restore
 
 
 def render_question(plan, inputs, findings, screen=None):

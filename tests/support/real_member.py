@@ -14,13 +14,12 @@ from pathlib import Path
 
 import pytest
 
-from runbook.etcd_files.wal.reader import WalReader
-from runbook.etcd_files.wal.source import ReplaySource, source_of
-from runbook.etcd_files.wal.summary import Log
 from runbook.lab import toolchain
-from runbook.model.step import Result
-from runbook.procedures import set_aside_data
-from runbook.procedures.etcd import scripts
+from runbook.plan.step import Result
+from runbook.restore import scripts, set_aside_data
+from runbook.snapshots.etcd_files.wal.reader import WalReader
+from runbook.snapshots.etcd_files.wal.source import ReplaySource, source_of
+from runbook.snapshots.etcd_files.wal.summary import Log
 from tests.support.local_databases import read_database
 from tests.support.local_hosts import LocalHosts
 from tests.support.series import EVERY

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from runbook.cluster.identity import BY_KUBEADM, Setup
-from runbook.survey.copies.member_data import judge_disks
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
+from runbook.control_plane.facts.copies.member_data import judge_disks
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState
+from runbook.hosts.programs.identity import BY_KUBEADM, Setup
 from tests.support import members as real
 from tests.unit.triage.sketches import cluster
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from runbook.model.repairs import repairs_for_journal
-from runbook.procedures.registry import procedure_for_plan
-from runbook.procedures.replay import replay
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.registry import procedure_for_plan
+from runbook.operate.replay import replay
+from runbook.plan.repairs import repairs_for_journal
 from tests.support.journal_lines import line, step
 from tests.support.repair_plans import plan
 

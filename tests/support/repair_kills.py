@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from runbook.runs.journal import Line
+from runbook.engine.runs.journal import Line
 from tests.lab.moments import Moment, Moments
 from tests.support.driver.lab import LabDriver
 

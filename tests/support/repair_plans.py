@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from runbook.model.plan import Plan
-from runbook.planfile import load as planfile
+from runbook.plan.file import load as planfile
+from runbook.plan.plan import Plan
 
 
 def text(entries: str, nodes: int = 3) -> str:

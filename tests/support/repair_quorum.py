@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 
-from runbook.checks.facts.cluster import CLUSTER_VIEW
-from runbook.checks.facts.host import CONFIG
-from runbook.checks.repair import quorum
-from runbook.checks.repair.quorum import CLUSTER_SIGNS
-from runbook.model.step import Result, RunInputs
+from runbook.control_plane.checks.facts.cluster import CLUSTER_VIEW
+from runbook.control_plane.checks.facts.host import CONFIG
+from runbook.plan.step import Result, RunInputs
+from runbook.repair.checks import quorum
+from runbook.repair.checks.quorum import CLUSTER_SIGNS
 from tests.support.check_facts import OWN, survey_answers
 
 

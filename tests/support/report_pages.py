@@ -4,7 +4,7 @@ from typing import Any
 
 from selectolax.lexbor import LexborNode
 
-from runbook.runs.journal import Line
+from runbook.engine.runs.journal import Line
 
 SOME = (
     "<script>alert(1)</script>",

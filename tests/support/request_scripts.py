@@ -2,7 +2,7 @@
 
 import subprocess
 
-from runbook.model.step import Result
+from runbook.plan.step import Result
 
 
 def run(*words):

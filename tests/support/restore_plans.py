@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from runbook.model.plan import Plan
-from runbook.planfile.load import read
+from runbook.plan.file.load import read
+from runbook.plan.plan import Plan
 from tests.support.backup_plan import NODES
 
 

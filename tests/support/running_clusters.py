@@ -11,17 +11,17 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight.newer_disk import CopySearch
-from runbook.checks.runner import inspect
-from runbook.cluster.key_listing import LIST_SCRIPT
-from runbook.comparison.changes import Changes
-from runbook.comparison.summary import summarize
-from runbook.model.check import Check, CheckList
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan, Snapshot, StoreLocation
-from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.sources.copies.copy import Copy
-from runbook.survey.copies.better_copies import BetterCopy, Comparison
+from runbook.control_plane.facts.copies.better_copies import BetterCopy, Comparison
+from runbook.hosts.programs.key_listing import LIST_SCRIPT
+from runbook.plan.check import Check, CheckList
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan, Snapshot, StoreLocation
+from runbook.plan.step import Command, Result, RunInputs, Target
+from runbook.restore.checks.preflight.newer_disk import CopySearch
+from runbook.restore.checks.runner import inspect
+from runbook.snapshots.comparison.changes import Changes
+from runbook.snapshots.comparison.summary import summarize
+from runbook.snapshots.sources.copies.copy import Copy
 from tests.support.cluster_data import Keys, snapshot_of
 from tests.support.fake.clock import FakeClock
 from tests.support.healthy_cluster import (

@@ -21,14 +21,14 @@ from rich.console import Console
 
 from runbook.base.clock import SteadyTime
 from runbook.base.errors import Refused, RunbookError
+from runbook.engine.runs.journal import Line
 from runbook.hosts.traffic import UploadProgress
-from runbook.model.reason import PREPARING_FAILED
-from runbook.procedures.replay import replay
-from runbook.runs.journal import Line
-from runbook.view.progress import activity
-from runbook.view.progress import live as live_view
-from runbook.view.progress.listener import RunStart
-from runbook.view.progress.live import LiveView
+from runbook.operate.replay import replay
+from runbook.operate.view.progress import activity
+from runbook.operate.view.progress import live as live_view
+from runbook.operate.view.progress.listener import RunStart
+from runbook.operate.view.progress.live import LiveView
+from runbook.plan.reason import PREPARING_FAILED
 from tests.support.fake.sessions import PROCEDURE, RUN, Simulation, plan
 
 SCREENS = Path(__file__).parents[1] / "unit/view/screens"

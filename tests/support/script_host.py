@@ -13,8 +13,8 @@ from pathlib import Path
 from runbook.base.redaction import Secret
 from runbook.hosts import remote_script
 from runbook.hosts.framing import CommandOutput, StreamSplitter
-from runbook.model.step import Command
-from runbook.model.transport import Claim
+from runbook.plan.step import Command
+from runbook.plan.transport import Claim
 
 TOOLS = all(shutil.which(tool) for tool in ("flock", "timeout", "setsid", "stat"))
 

@@ -8,9 +8,9 @@ import subprocess
 from dataclasses import replace
 from pathlib import Path
 
-from runbook.members.recovery.disks import HostDisk
-from runbook.model.step import Result, RunInputs, Target
-from runbook.stores.copying.host_files import SEND_SCRIPT, HostFiles
+from runbook.plan.step import Result, RunInputs, Target
+from runbook.snapshots.members.recovery.disks import HostDisk
+from runbook.snapshots.stores.copying.host_files import SEND_SCRIPT, HostFiles
 from tests.support.fake.sessions import plan
 
 ALWAYS = ("sh", "awk", "base64", "cat", "cmp", "cut", "dd", "grep", "head", "od", "sha256sum")

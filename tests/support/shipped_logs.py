@@ -15,11 +15,11 @@ from click.testing import Result
 
 from runbook.backup.follow.chain import Chain
 from runbook.base.sshsig import load_key
-from runbook.members.followed.segment import Header
-from runbook.members.recovery.rebuild import open_database
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
-from runbook.planfile.load import load
-from runbook.stores.sidecar import Sidecar, with_signature
+from runbook.plan.file.load import load
+from runbook.snapshots.members.followed.segment import Header
+from runbook.snapshots.members.recovery.rebuild import open_database
+from runbook.snapshots.stores.sidecar import Sidecar, with_signature
 from tests.support.backup_plan import NODES
 from tests.support.driver.in_process import invoke
 from tests.support.store import IDENTITY, PUBLIC, REVISION, SAMPLE, FilledStore

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan, Snapshot, Verify
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan, Snapshot, Verify
 from tests.support.healthy_cluster import PLAN, Change, findings
 from tests.support.snapshot_file import History, keyspace, snapshot
 

@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from tempfile import TemporaryFile
 
-from runbook.etcd_files.format import bolt
-from runbook.etcd_files.format.content import kind_of_place
-from runbook.etcd_files.format.tally import as_text, kind_path_of
+from runbook.snapshots.etcd_files.format import bolt
+from runbook.snapshots.etcd_files.format.content import kind_of_place
+from runbook.snapshots.etcd_files.format.tally import as_text, kind_path_of
 
 Entry = tuple[int, bytes, bytes]  # flags, key, value
 

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from runbook.survey.facts.etcd import CompetingHistory
+from runbook.control_plane.facts.records.etcd import CompetingHistory
 from runbook.triage.choices import assume_history_is_right
 from tests.unit.triage.sketches import cluster
 

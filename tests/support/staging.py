@@ -5,8 +5,8 @@ from __future__ import annotations
 from unittest import mock
 
 from runbook.engine.executor import Executor
-from runbook.model.step import Effect
-from runbook.runs.directory import all_runs
+from runbook.engine.runs.directory import all_runs
+from runbook.plan.step import Effect
 
 
 def staged_on(responder):

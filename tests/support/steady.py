@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from runbook.runs.directory import user_at_machine
+from runbook.engine.runs.directory import user_at_machine
 from tests.support.golden import golden
 
 CLOCKS = re.compile(r"^\+[\d:]+ (?:\[(?:API down|no controllers) [\d:]+\] )?", re.MULTILINE)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 from types import ModuleType
 
-from runbook.procedures import own_steps
-from runbook.procedures.etcd import scripts as etcd_scripts
-from runbook.supervisors.static_pods import scripts as pod_scripts
+from runbook.control_plane.supervisors.static_pods import scripts as pod_scripts
+from runbook.restore import own_steps
+from runbook.restore import scripts as etcd_scripts
 
 HOMES: dict[str, ModuleType] = {
     name: module

@@ -10,9 +10,9 @@ from typing import Any
 
 import pyrage
 
-from runbook.stores.files import LocalStore
-from runbook.stores.sealing import SealedStream
-from runbook.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name
+from runbook.snapshots.stores.files import LocalStore
+from runbook.snapshots.stores.sealing import SealedStream
+from runbook.snapshots.stores.sidecar import SUFFIX, Sidecar, StoredFile, new_name
 
 SAMPLE = Path(__file__).parent / "samples/etcd-3.5.16-kubernetes.db"
 REVISION = 51

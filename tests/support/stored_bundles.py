@@ -8,11 +8,11 @@ import json
 import yaml
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
+from runbook.control_plane.supervisors.kubeadm import fit
 from runbook.lab.layout import Host
 from runbook.lab.manifests import manifests
 from runbook.lab.pki import ClusterPki
-from runbook.model.bundle import Bundle, File
-from runbook.supervisors.kubeadm import fit
+from runbook.plan.bundle import Bundle, File
 from tests.support.snapshot_file import keyspace, snapshot
 
 HOST, TOP, KEY = Host("m1", "cp1", "10.0.1.10", False), "/etc/kubernetes", b"k" * 32

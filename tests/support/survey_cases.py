@@ -25,9 +25,9 @@ import tempfile
 from pathlib import Path
 
 from runbook.base.plain_data import from_plain, to_plain
-from runbook.survey import saved
-from runbook.survey.facts import Facts
-from runbook.survey.saved_keys import FORMS
+from runbook.control_plane.facts import saved
+from runbook.control_plane.facts.records import Facts
+from runbook.control_plane.facts.saved_keys import FORMS
 from tests.support.healthy_facts import healthy_facts
 
 DIRECTORY = Path(__file__).parents[1] / "unit" / "survey"

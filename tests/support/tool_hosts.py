@@ -6,9 +6,9 @@ import subprocess
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from runbook.cluster import tools
-from runbook.model.plan import Paths
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.hosts.programs import tools
+from runbook.plan.plan import Paths
+from runbook.plan.step import Command, Result, RunInputs, Target
 from tests.support.healthy_cluster import NODES, PLAN
 
 COMMON = ("sh", "sed", "head", "tail", "grep", "cut", "tr", "env", "cat", "readlink", "timeout", "ss")

@@ -6,7 +6,7 @@ import re
 from jsonschema import Draft202012Validator
 
 from runbook.base.layout import Screen
-from runbook.survey.cause import Cure, InspectionStep
+from runbook.control_plane.facts.cause import Cure, InspectionStep
 from runbook.triage.way import NextTriage
 from tests.support.driver.in_process import invoke
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from runbook.model.plan import RunsAs
-from runbook.supervisors.systemd import unit
+from runbook.control_plane.supervisors.systemd import unit
+from runbook.plan.plan import RunsAs
 from tests.support import healthy_cluster as healthy
 from tests.support.units import FakeUnit
 

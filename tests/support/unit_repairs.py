@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from runbook.model.plan import RepairPlan, RunsAs
-from runbook.model.repairs import Restart
+from runbook.plan.plan import RepairPlan, RunsAs
+from runbook.plan.repairs import Restart
 from tests.support import healthy_cluster as healthy
 
 PLAN = replace(

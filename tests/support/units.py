@@ -8,8 +8,8 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from runbook.supervisors.systemd import unit
-from runbook.supervisors.systemd.unit import Unit
+from runbook.control_plane.supervisors.systemd import unit
+from runbook.control_plane.supervisors.systemd.unit import Unit
 
 PKI = "/etc/kubernetes/pki/etcd"
 DEBIAN = """[Service]

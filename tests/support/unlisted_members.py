@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 
-from runbook.cluster import member_database
-from runbook.cluster.ports import REACH_SCRIPT
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan
-from runbook.model.step import Result
+from runbook.hosts.programs import member_database
+from runbook.hosts.programs.ports import REACH_SCRIPT
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan
+from runbook.plan.step import Result
 from tests.support.healthy_cluster import PLAN, Change, change_answer, findings, fixed_answer
 
 PEER, CLIENT = "https://10.0.1.13:2380", "https://10.0.1.13:2379"

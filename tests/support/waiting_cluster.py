@@ -9,19 +9,19 @@ from types import SimpleNamespace
 from unittest import mock
 
 from runbook.base.errors import UsageError
-from runbook.checks.preflight import rollback_requirements
-from runbook.checks.preflight.data_in_place import DataInPlace
-from runbook.checks.preflight.restore_needed import RestoreNeeded
-from runbook.checks.preflight.revision_bump import Bump
-from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
-from runbook.checks.runner import inspect
-from runbook.cluster import key_listing
-from runbook.model.step import Phase, Result, Target
+from runbook.engine.runs.directory import all_runs
+from runbook.engine.runs.run_history import RunHistory
+from runbook.hosts.programs import key_listing
 from runbook.operate.consent import prompt
 from runbook.operate.operation import EtcdOperation
-from runbook.procedures.replay import replay_run
-from runbook.runs.directory import all_runs
-from runbook.runs.run_history import RunHistory
+from runbook.operate.replay import replay_run
+from runbook.plan.step import Phase, Result, Target
+from runbook.restore.checks.preflight import rollback_requirements
+from runbook.restore.checks.preflight.data_in_place import DataInPlace
+from runbook.restore.checks.preflight.restore_needed import RestoreNeeded
+from runbook.restore.checks.preflight.revision_bump import Bump
+from runbook.restore.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.restore.checks.runner import inspect
 from tests.support import healthy_cluster as healthy
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.clock import FakeClock

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.reader import WalReader
-from runbook.etcd_files.wal.summary import Log
+from runbook.snapshots.etcd_files.wal import records
+from runbook.snapshots.etcd_files.wal.reader import WalReader
+from runbook.snapshots.etcd_files.wal.summary import Log
 
 CLUSTER, NODE = 0xCAFE, 0xA1
 

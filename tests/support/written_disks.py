@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from runbook.etcd_files.format.position import Peer, Position
-from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.reader import WalReader
-from runbook.etcd_files.wal.summary import LogTail
-from runbook.members.recovery.candidate import Candidate
+from runbook.snapshots.etcd_files.format.position import Peer, Position
+from runbook.snapshots.etcd_files.wal import records
+from runbook.snapshots.etcd_files.wal.reader import WalReader
+from runbook.snapshots.etcd_files.wal.summary import LogTail
+from runbook.snapshots.members.recovery.candidate import Candidate
 from tests.support.wal import CLUSTER, LogFiles, put
 
 CONFIG = "/registry/configmaps/kube-system/kubeadm-config"

@@ -17,7 +17,7 @@ from benchmarks.commands.objects import KINDS, make_objects
 from benchmarks.commands.rows import OURS, Bench, Goal, Row, Trial
 from benchmarks.commands.snapshots import write_cluster
 from benchmarks.commands.table import judge, measure_row, take_turns
-from runbook.etcd_files.objects.decoding import PROTOBUF, decode
+from runbook.snapshots.etcd_files.objects.decoding import PROTOBUF, decode
 from tests.support.objects import run_for_json
 
 

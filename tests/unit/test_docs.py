@@ -16,7 +16,7 @@ import click
 import pytest
 
 from runbook.cli.main import cli
-from runbook.planfile import load as planfile
+from runbook.plan.file import load as planfile
 from tests.integration.tutorial import page, scenes
 from tests.support.manual_labs import LABS
 from tools import docs

@@ -10,21 +10,21 @@ import pytest
 import yaml
 
 from runbook.base.errors import Halted
-from runbook.checks.verify import workloads
-from runbook.checks.verify.etcd import EtcdHealthy
-from runbook.cluster import node_listing
+from runbook.engine.runs import journal
 from runbook.hosts import connecting, remote_command
 from runbook.hosts.connection import Link
 from runbook.hosts.parallel import SshHosts
-from runbook.model.events import Event
-from runbook.model.plan import Timeouts, Worker
-from runbook.model.sequels import ask_with_sequels
-from runbook.model.step import Command, Result, Target
-from runbook.model.transport import Claim
-from runbook.model.workers import MAX_PARALLEL_WORKERS, WorkersBefore
-from runbook.planfile import load
-from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
-from runbook.runs import journal
+from runbook.hosts.programs import node_listing
+from runbook.plan.events import Event
+from runbook.plan.file import load
+from runbook.plan.plan import Timeouts, Worker
+from runbook.plan.sequels import ask_with_sequels
+from runbook.plan.step import Command, Result, Target
+from runbook.plan.transport import Claim
+from runbook.plan.workers import MAX_PARALLEL_WORKERS, WorkersBefore
+from runbook.restore.actions.member_probes import probe_same_data_everywhere
+from runbook.restore.checks.verify import workloads
+from runbook.restore.checks.verify.etcd import EtcdHealthy
 from tests.support.healthy_cluster import (
     PLAN,
     RUN_INPUTS,

@@ -12,16 +12,16 @@ from runbook.base import formats
 from runbook.base.errors import Refused, UsageError
 from runbook.drill.evidence import audit
 from runbook.hosts import remote_script
-from runbook.members.followed import segment
-from runbook.model.host_lock import parse_lock_line
-from runbook.model.step import Result
-from runbook.model.transport import HOST_LOCK_PATH, LATER_FORMAT, Claim, FileChunk
 from runbook.operate.adopt import host_copies, journal_choice
-from runbook.planfile import load as planfile
-from runbook.sources import selection
-from runbook.stores import catalogue
-from runbook.stores.files import LocalStore
-from runbook.stores.sidecar import Sidecar, new_name
+from runbook.plan.file import load as planfile
+from runbook.plan.host_lock import parse_lock_line
+from runbook.plan.step import Result
+from runbook.plan.transport import HOST_LOCK_PATH, LATER_FORMAT, Claim, FileChunk
+from runbook.snapshots.members.followed import segment
+from runbook.snapshots.sources import selection
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.files import LocalStore
+from runbook.snapshots.stores.sidecar import Sidecar, new_name
 from tests.integration.compat.files import Laptop, host_copy
 from tests.integration.compat.releases import SECOND
 from tests.support.driver.fake import FakeDriver

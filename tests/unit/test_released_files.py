@@ -31,25 +31,25 @@ import yaml
 from runbook.backup import pruning
 from runbook.base.errors import UsageError
 from runbook.cli.main import cli
+from runbook.control_plane.facts import saved
 from runbook.drill.evidence import audit
-from runbook.model import repairs
-from runbook.model.host_lock import parse_lock_line
-from runbook.model.retention import RetentionCounts
+from runbook.engine.runs import journal
 from runbook.operate.adopt import host_copies, journal_choice
+from runbook.operate.registry import procedure_of_run
+from runbook.operate.replay import replay, replay_run
 from runbook.operate.snapshots import point_in_time_copy
 from runbook.operate.snapshots import snapshot_supply as supply
-from runbook.planfile import load as planfile
-from runbook.procedures.registry import procedure_of_run
-from runbook.procedures.replay import replay, replay_run
-from runbook.runs import journal
-from runbook.stores import bundles, catalogue, fork_records
-from runbook.stores.copying import boot_key, spare_keys
-from runbook.stores.files import LocalStore
-from runbook.survey import saved
-from runbook.undelete import parcel
-from runbook.undelete.kept_copy import KeptCopy
-from runbook.view import status
-from runbook.view.report import document as report
+from runbook.operate.view import status
+from runbook.operate.view.report import document as report
+from runbook.plan import repairs
+from runbook.plan.file import load as planfile
+from runbook.plan.host_lock import parse_lock_line
+from runbook.plan.retention import RetentionCounts
+from runbook.revert.objects import parcel
+from runbook.revert.objects.kept_copy import KeptCopy
+from runbook.snapshots.stores import bundles, catalogue, fork_records
+from runbook.snapshots.stores.copying import boot_key, spare_keys
+from runbook.snapshots.stores.files import LocalStore
 from tests.integration.compat import options, shapes
 from tests.integration.compat.files import Laptop, cut, host_copy
 from tests.integration.compat.releases import (

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import click
 import pytest
+import runbook.procedures
 import yaml
 
-import runbook.procedures
 from runbook.cli.main import cli
-from runbook.model.procedure import Procedure
+from runbook.plan.procedure import Procedure
 
 HERE = Path(__file__).parent
 TABLE = yaml.safe_load((HERE / "safety_rules.yaml").read_text())

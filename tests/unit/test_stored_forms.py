@@ -6,9 +6,9 @@ from typing import get_args, get_type_hints
 import pytest
 
 from runbook.base.plain_data import Form, from_plain, to_plain
-from runbook.model import repairs
-from runbook.survey import saved_keys
-from runbook.survey.facts import Facts
+from runbook.control_plane.facts import saved_keys
+from runbook.control_plane.facts.records import Facts
+from runbook.plan import repairs
 from tests.integration.compat.releases import WITH_FACTS
 
 

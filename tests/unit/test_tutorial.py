@@ -6,8 +6,8 @@ from xml.dom import minidom
 
 import pytest
 
-from runbook.demo.hosts import SERVICE_PORTS, SSH_PORT, PlainHost
-from runbook.demo.story import plan_text
+from runbook.lab.demo.hosts import SERVICE_PORTS, SSH_PORT, PlainHost
+from runbook.lab.demo.story import plan_text
 from tests.integration.tutorial import page, picture, wording
 from tests.integration.tutorial.shell import COLUMNS, LINES
 from tools.docs import FOLDER

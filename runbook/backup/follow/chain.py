@@ -14,18 +14,18 @@ from runbook.base import formats, scratch
 from runbook.base.errors import Refused
 from runbook.base.pasting import Prose
 from runbook.base.sshsig import Key
-from runbook.members.followed import segment
-from runbook.members.followed.segment import Header
-from runbook.members.recovery.rebuild import open_database
-from runbook.members.remote_reader import Unreadable
-from runbook.model.backup_plan import Backup
-from runbook.runs import directory as runs
-from runbook.sources.opening.flaws import NO_KEYS, Flawed, Use
-from runbook.sources.opening.opener import open_snapshot
-from runbook.stores import catalogue, upload
-from runbook.stores.base import Store
-from runbook.stores.sealing import PIECE_BYTES, Unsealable
-from runbook.stores.sidecar import Sidecar, segment_name
+from runbook.engine.runs import directory as runs
+from runbook.plan.backup_plan import Backup
+from runbook.snapshots.members.followed import segment
+from runbook.snapshots.members.followed.segment import Header
+from runbook.snapshots.members.recovery.rebuild import open_database
+from runbook.snapshots.members.remote_reader import Unreadable
+from runbook.snapshots.sources.opening.flaws import NO_KEYS, Flawed, Use
+from runbook.snapshots.sources.opening.opener import open_snapshot
+from runbook.snapshots.stores import catalogue, upload
+from runbook.snapshots.stores.base import Store
+from runbook.snapshots.stores.sealing import PIECE_BYTES, Unsealable
+from runbook.snapshots.stores.sidecar import Sidecar, segment_name
 
 Admit = Callable[[upload.SnapshotMetadata], upload.SnapshotMetadata]
 """Returns the facts to store. Raises if a snapshot with these facts must not become a base."""

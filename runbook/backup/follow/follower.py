@@ -20,18 +20,18 @@ from runbook.backup.suspicion import Baseline
 from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused, RunbookError, Unavailable
 from runbook.base.text import group_hosts_by_message
-from runbook.cluster import identity
-from runbook.cluster.divergence import RevisionPoint
-from runbook.cluster.identity import Identity
-from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.trailer import NotASnapshot
+from runbook.hosts.programs import identity
+from runbook.hosts.programs.divergence import RevisionPoint
+from runbook.hosts.programs.identity import Identity
 from runbook.hosts.upload import SourceError
-from runbook.members.followed.read_back import ReadBack
-from runbook.members.remote_reader import Unreadable
-from runbook.model.backup_plan import Backup
-from runbook.stores import catalogue
-from runbook.stores.base import FULL, AlreadyThere, Store, StoreTrouble
-from runbook.stores.upload import SnapshotMetadata
+from runbook.plan.backup_plan import Backup
+from runbook.snapshots.etcd_files.format.bolt import NotBolt
+from runbook.snapshots.etcd_files.format.trailer import NotASnapshot
+from runbook.snapshots.members.followed.read_back import ReadBack
+from runbook.snapshots.members.remote_reader import Unreadable
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.base import FULL, AlreadyThere, Store, StoreTrouble
+from runbook.snapshots.stores.upload import SnapshotMetadata
 
 IDLE_SECONDS = 60
 """Seconds without a write after which an empty segment shows that the log is still current."""

@@ -17,16 +17,16 @@ from runbook.backup.member_choice import describe_host
 from runbook.backup.unfinished_run import locked_error, read_holder, require_no_outage
 from runbook.base.shell import load
 from runbook.base.untrusted import parse_digits
-from runbook.cluster import clients
+from runbook.control_plane.supervisors.registry import supervisor
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
-from runbook.members import remote_reader
-from runbook.members.recovery.disks import HostDisk
-from runbook.members.remote_reader import Unreadable
-from runbook.model.sequels import ask_with_sequels
-from runbook.model.step import Command, Result, Target
-from runbook.supervisors.registry import supervisor
+from runbook.hosts.programs import clients
+from runbook.plan.sequels import ask_with_sequels
+from runbook.plan.step import Command, Result, Target
+from runbook.snapshots.members import remote_reader
+from runbook.snapshots.members.recovery.disks import HostDisk
+from runbook.snapshots.members.remote_reader import Unreadable
 
 STATUS = load(__file__, "member_status", "member.STATUS")
 READ = load(__file__, "read_log", "member.READ")

@@ -5,10 +5,10 @@ from __future__ import annotations
 from runbook.backup.signing import load_key_for_log
 from runbook.base.errors import RunbookError, UsageError
 from runbook.hosts.connecting import find_missing_login_files
-from runbook.model.backup_plan import Backup
-from runbook.planfile.load import load_backup
-from runbook.stores.base import StoreTrouble
-from runbook.stores.registry import open_store
+from runbook.plan.backup_plan import Backup
+from runbook.plan.file.load import load_backup
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.registry import open_store
 
 
 class PlanChanged(Exception):

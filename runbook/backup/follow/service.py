@@ -20,9 +20,9 @@ from runbook.base.background import run_in_thread
 from runbook.base.errors import HostLocked, Refused, RunbookError
 from runbook.base.text import duration
 from runbook.hosts.connecting import enter_lab
-from runbook.model.backup_plan import Backup, LogShipping
-from runbook.stores.registry import open_store
-from runbook.view.textfile import Textfile
+from runbook.operate.view.textfile import Textfile
+from runbook.plan.backup_plan import Backup, LogShipping
+from runbook.snapshots.stores.registry import open_store
 
 GIVE_UP_AFTER = 60.0
 """Seconds of failed rounds after which a follower that has worked gives up."""

@@ -6,9 +6,9 @@ import hashlib
 from dataclasses import replace
 
 from runbook.backup.follow.member import FollowedMember, MemberStatus
-from runbook.etcd_files.wal import records, requests
-from runbook.etcd_files.wal.reader import ZEROS_AFTER_END, WalReader
-from runbook.members.remote_reader import Unreadable
+from runbook.snapshots.etcd_files.wal import records, requests
+from runbook.snapshots.etcd_files.wal.reader import ZEROS_AFTER_END, WalReader
+from runbook.snapshots.members.remote_reader import Unreadable
 
 MAX_READ_BYTES = 2 << 20
 """Bytes of one read on the host."""

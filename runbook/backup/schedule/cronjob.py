@@ -20,13 +20,13 @@ from runbook.backup.origin import CA_FILES
 from runbook.backup.schedule.naming import ValidSchedule, schedule_error
 from runbook.base.errors import NextStep
 from runbook.base.pasting import format_command, format_word
-from runbook.cluster.kubeadm_certificates import kubeadm_pki_directory
-from runbook.model.backup_plan import Backup
-from runbook.model.durations import format_duration
-from runbook.model.network_address import parse_ip_address
-from runbook.planfile.backup import store_as_plan_values
-from runbook.planfile.writer import format_document, format_scalar
-from runbook.view.templating import fill
+from runbook.hosts.programs.kubeadm_certificates import kubeadm_pki_directory
+from runbook.operate.view.templating import fill
+from runbook.plan.backup_plan import Backup
+from runbook.plan.durations import format_duration
+from runbook.plan.file.backup import store_as_plan_values
+from runbook.plan.file.writer import format_document, format_scalar
+from runbook.plan.network_address import parse_ip_address
 
 DAY = 24 * 3600
 JOB_RETENTION = 7 * DAY

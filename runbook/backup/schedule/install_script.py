@@ -10,10 +10,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from runbook.base.pasting import format_command
-from runbook.model.backup_plan import Backup
-from runbook.model.login_options import LoginOptions, as_options, format_destination
-from runbook.view import installed_units
-from runbook.view.templating import fill
+from runbook.operate.view import installed_units
+from runbook.operate.view.templating import fill
+from runbook.plan.backup_plan import Backup
+from runbook.plan.login_options import LoginOptions, as_options, format_destination
 
 CREDENTIALS_DIRECTORY = Path("/etc/runbook")
 _CREDENTIAL_PREFIXES = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}

@@ -9,9 +9,9 @@ from urllib.parse import unquote
 from runbook import __version__
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.pasting import format_command
-from runbook.model.backup_plan import Backup
-from runbook.model.cron import longest_gap, parse_cron, shortest_gap
-from runbook.model.durations import format_duration
+from runbook.plan.backup_plan import Backup
+from runbook.plan.cron import longest_gap, parse_cron, shortest_gap
+from runbook.plan.durations import format_duration
 
 
 @dataclass(frozen=True)

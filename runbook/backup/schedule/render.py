@@ -12,7 +12,7 @@ from typing import Literal
 from runbook.backup.schedule.cronjob import render_alerts, render_cronjob
 from runbook.backup.schedule.naming import validate_schedule
 from runbook.backup.schedule.unit_files import render_as_one_text
-from runbook.model.backup_plan import Backup
+from runbook.plan.backup_plan import Backup
 
 ScheduleKind = Literal["kubernetes", "cronjob", "rules", "systemd"]
 """``kubernetes`` combines ``cronjob`` and ``rules``."""

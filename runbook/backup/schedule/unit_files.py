@@ -15,14 +15,14 @@ from runbook.backup.schedule.naming import ValidSchedule, validate_schedule
 from runbook.base.errors import UsageError
 from runbook.base.files import replace_file
 from runbook.base.pasting import format_command
-from runbook.model.backup_plan import Backup
-from runbook.model.cron import parse_cron
-from runbook.model.durations import format_duration
-from runbook.planfile.backup import signature_as_plan_values, store_as_plan_values
-from runbook.planfile.writer import Commented, format_document
-from runbook.view import installed_units
-from runbook.view.installed_units import quote, to_calendar_lines
-from runbook.view.templating import fill
+from runbook.operate.view import installed_units
+from runbook.operate.view.installed_units import quote, to_calendar_lines
+from runbook.operate.view.templating import fill
+from runbook.plan.backup_plan import Backup
+from runbook.plan.cron import parse_cron
+from runbook.plan.durations import format_duration
+from runbook.plan.file.backup import signature_as_plan_values, store_as_plan_values
+from runbook.plan.file.writer import Commented, format_document
 
 WEEKLY = "30 3 * * sun"
 _TEMPORARY = ("/tmp", "/var/tmp", "/run", "/dev/shm")  # noqa: S108 - nothing is written there

@@ -10,11 +10,11 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import pick_one_host, with_host_options
 from runbook.cli.options import OUTPUT
 from runbook.cli.snapshot.output import show
-from runbook.discovery.init import parse_login
 from runbook.drill import fetching
 from runbook.drill.programs import cached_apiserver
 from runbook.hosts.host_argument import parse_targets
-from runbook.model.login_options import LoginOptions
+from runbook.plan.login_options import LoginOptions
+from runbook.triage.plan_writing.init import parse_login
 
 
 @click.command("fetch-apiserver", epilog="Example: runbook drill fetch-apiserver --host root@10.0.1.10")

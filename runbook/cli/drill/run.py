@@ -20,8 +20,8 @@ from runbook.drill.evidence import pages
 from runbook.drill.game_day import game, score
 from runbook.drill.plan import drill_for_argument, store_url_of
 from runbook.drill.record import Json
-from runbook.model.cron import longest_gap
-from runbook.model.drill_plan import LEVELS
+from runbook.plan.cron import longest_gap
+from runbook.plan.drill_plan import LEVELS
 
 PATH = click.Path(path_type=Path)
 

@@ -10,8 +10,8 @@ from runbook.cli.executable import find_service_executable
 from runbook.cli.options import OUTPUT, PLAN
 from runbook.cli.snapshot.output import print_notice, show
 from runbook.drill.schedule import render
-from runbook.planfile.load import load_drill
-from runbook.view import installed_units
+from runbook.operate.view import installed_units
+from runbook.plan.file.load import load_drill
 
 
 @click.command(epilog="Example: runbook drill schedule drill.yaml | kubectl apply -f -")

@@ -8,7 +8,7 @@ from runbook.cli.options import ENDPOINT, OUTPUT, REGION, SIGNERS
 from runbook.cli.snapshot.output import show
 from runbook.drill.evidence.audit import AuditPolicy, audit_store, format_table
 from runbook.drill.plan import store_url_of
-from runbook.model.plan import StoreLocation
+from runbook.plan.plan import StoreLocation
 
 
 @click.command("list", epilog="Example: runbook evidence list s3://backups/prod --allowed-signers signers")

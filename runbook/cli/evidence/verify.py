@@ -9,8 +9,8 @@ from runbook.cli.options import ENDPOINT, OUTPUT, REGION, SIGNERS, parse_age_opt
 from runbook.cli.snapshot.output import show
 from runbook.drill.evidence.audit import AuditPolicy, audit_store, format_table
 from runbook.drill.plan import store_url_of
-from runbook.model.drill_plan import LEVELS
-from runbook.model.plan import StoreLocation
+from runbook.plan.drill_plan import LEVELS
+from runbook.plan.plan import StoreLocation
 
 
 @click.command(epilog="Example: runbook evidence verify *.drill.json --allowed-signers signers --max-age 24h")

@@ -10,11 +10,11 @@ import click
 from runbook.base.errors import RepeatCommand, RunbookError
 from runbook.cli.error_advice import add_advice
 from runbook.cli.snapshot.output import print_notice, show
+from runbook.drill.fleet import pages, pool
+from runbook.drill.fleet.pool import select_clusters
 from runbook.drill.record import Json
-from runbook.fleet import pages, pool
-from runbook.fleet.pool import select_clusters
-from runbook.model.fleet_plan import Inventory
-from runbook.planfile.load import load_fleet
+from runbook.plan.file.load import load_fleet
+from runbook.plan.fleet_plan import Inventory
 
 INVENTORY = click.argument("inventory", type=click.Path(path_type=Path))
 INDEX = click.option(

@@ -12,11 +12,11 @@ from runbook.base.pasting import format_command
 from runbook.cli.error_advice import add_advice
 from runbook.cli.fleet.options import PAGE_OUTPUT, SELECTOR, load_inventory, show_page
 from runbook.cli.options import ENDPOINT, REGION, SIGNERS, parse_age_option
+from runbook.drill.fleet import pages
+from runbook.drill.fleet.report import make_report as build_report
 from runbook.drill.plan import store_url_of
-from runbook.fleet import pages
-from runbook.fleet.report import make_report as build_report
-from runbook.model.fleet_plan import FleetSchedule
-from runbook.model.plan import StoreLocation
+from runbook.plan.fleet_plan import FleetSchedule
+from runbook.plan.plan import StoreLocation
 
 
 @click.command(epilog="Example: runbook fleet report s3://backups/evidence --allowed-signers signers --output html")

@@ -9,7 +9,7 @@ import click
 from runbook.cli.fleet.options import INVENTORY, load_inventory
 from runbook.cli.options import OUTPUT
 from runbook.cli.snapshot.output import show
-from runbook.fleet.schedule import render
+from runbook.drill.fleet.schedule import render
 
 
 @click.command(epilog="Example: runbook fleet schedule fleet.yaml | kubectl apply --server-side -f -")

@@ -8,8 +8,8 @@ import click
 
 from runbook.cli.log_options import with_log_options
 from runbook.cli.snapshot.object_options import ObjectRequest, shared_options
-from runbook.etcd_files.objects.comparison import DatabaseComparison
-from runbook.view.objects import differences_as_json, format_differences
+from runbook.operate.view.objects import differences_as_json, format_differences
+from runbook.snapshots.etcd_files.objects.comparison import DatabaseComparison
 
 
 @click.command(epilog="Example: runbook snapshot diff etcd.db plan.yaml --namespace shop")

@@ -9,9 +9,9 @@ import click
 from runbook.cli.log_options import with_log_options
 from runbook.cli.snapshot.object_options import ObjectRequest, shared_options
 from runbook.cli.snapshot.output import print_notice
-from runbook.etcd_files.objects.extraction import ExtractionNotes
-from runbook.etcd_files.objects.extraction import extract as extract_objects
-from runbook.view import objects as view
+from runbook.operate.view import objects as view
+from runbook.snapshots.etcd_files.objects.extraction import ExtractionNotes
+from runbook.snapshots.etcd_files.objects.extraction import extract as extract_objects
 
 
 @click.command(epilog="Example: runbook snapshot extract etcd.db deployment/shop/web -o web.yaml")

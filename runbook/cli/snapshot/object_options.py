@@ -22,18 +22,18 @@ from runbook.base.errors import RunbookError, UsageError
 from runbook.cli.error_advice import add_advice
 from runbook.cli.options import ENDPOINT, IDENTITY, OUTPUT, REGION, namespace_option
 from runbook.cli.snapshot.output import print_notice, resolve_snapshot, show
-from runbook.etcd_files.objects.encryption import EncryptionKey, load_keys
-from runbook.etcd_files.objects.index import Index, WantedKeys
-from runbook.etcd_files.objects.lookup import resolve_names
-from runbook.model.object_name import parse_objects
-from runbook.model.plan import RestorePlan, StoreLocation
-from runbook.model.recovery_url import FRESHEST, needs_log, with_absolute_times
 from runbook.operate.snapshots import readable_copy
-from runbook.operate.undelete import deleted_objects
-from runbook.planfile import load as planfile
-from runbook.planfile.schema import BACKUP, RESTORE
-from runbook.planfile.sources import route_through_store
-from runbook.undelete.kept_copy import KeptCopy
+from runbook.plan.file import load as planfile
+from runbook.plan.file.schema import BACKUP, RESTORE
+from runbook.plan.file.sources import route_through_store
+from runbook.plan.object_name import parse_objects
+from runbook.plan.plan import RestorePlan, StoreLocation
+from runbook.plan.recovery_url import FRESHEST, needs_log, with_absolute_times
+from runbook.revert.objects.kept_copy import KeptCopy
+from runbook.revert.preparation import deleted_objects
+from runbook.snapshots.etcd_files.objects.encryption import EncryptionKey, load_keys
+from runbook.snapshots.etcd_files.objects.index import Index, WantedKeys
+from runbook.snapshots.etcd_files.objects.lookup import resolve_names
 
 _PIECES_PER_WRITE = 64
 """Pieces of output for each write."""

@@ -11,9 +11,9 @@ import click
 from runbook.backup import arguments
 from runbook.backup.arguments import SnapshotRequest, StoreArgument
 from runbook.base.text import as_json, plural, visible
-from runbook.cluster.identity import describe_mismatch
-from runbook.model.recovery_url import with_absolute_times
-from runbook.stores.sidecar import Sidecar
+from runbook.hosts.programs.identity import describe_mismatch
+from runbook.plan.recovery_url import with_absolute_times
+from runbook.snapshots.stores.sidecar import Sidecar
 
 
 def print_notice(text: str) -> None:

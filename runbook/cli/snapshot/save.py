@@ -15,7 +15,7 @@ from runbook.base.text import size
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ALLOW_UNENCRYPTED, BACKUP_PLAN, NEW_CLUSTER, OUTPUT
 from runbook.cli.snapshot.output import describe_encryption, describe_suspicion, print_notice, show
-from runbook.view.progress import waiting
+from runbook.operate.view.progress import waiting
 
 
 @click.command(epilog="Example: runbook snapshot save backup.yaml")

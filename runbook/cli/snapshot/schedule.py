@@ -16,8 +16,8 @@ from runbook.base.text import as_json
 from runbook.cli.executable import find_service_executable
 from runbook.cli.options import BACKUP_PLAN, OUTPUT
 from runbook.cli.snapshot.output import print_notice, show
-from runbook.model.backup_plan import Backup
-from runbook.model.snapshot_url import OBJECT_STORE_SCHEMES
+from runbook.plan.backup_plan import Backup
+from runbook.plan.snapshot_url import OBJECT_STORE_SCHEMES
 
 NO_BUNDLE_WARNING = (
     "warning: the CronJob has no access to the CAs' keys, so it stores no bundle. To store one, type `{}` now, "

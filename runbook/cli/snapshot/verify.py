@@ -14,7 +14,7 @@ from runbook.cli.error_advice import add_advice
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ENDPOINT, FROM_PLAN, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import print_notice, resolve_snapshot, show
-from runbook.etcd_files import server_token
+from runbook.snapshots.etcd_files import server_token
 
 
 @click.command(epilog="Example: runbook snapshot verify /srv/backups/etcd.db")

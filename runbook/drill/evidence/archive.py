@@ -9,11 +9,11 @@ from dataclasses import replace
 from runbook.base import sshsig
 from runbook.drill.evidence import pages, signatures
 from runbook.drill.record import Json
-from runbook.model.drill_plan import Drill
-from runbook.runs.directory import state_dir
-from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.files import LocalStore
-from runbook.stores.registry import open_store
+from runbook.engine.runs.directory import state_dir
+from runbook.plan.drill_plan import Drill
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.stores.files import LocalStore
+from runbook.snapshots.stores.registry import open_store
 
 
 def render_files(statement: Json, key: sshsig.Key) -> dict[str, bytes]:

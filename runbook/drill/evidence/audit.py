@@ -16,11 +16,11 @@ from runbook.drill.evidence.pages import RESULTS, format_seconds
 from runbook.drill.evidence.signatures import find_principal
 from runbook.drill.evidence.statement import PREDICATE, SUFFIX, TYPE
 from runbook.drill.record import Json
-from runbook.model.drill_plan import LEVELS
-from runbook.model.plan import StoreLocation
-from runbook.stores.base import NotThere, Store, StoreTrouble
-from runbook.stores.catalogue import CLOCK_TOLERANCE
-from runbook.stores.registry import open_store
+from runbook.plan.drill_plan import LEVELS
+from runbook.plan.plan import StoreLocation
+from runbook.snapshots.stores.base import NotThere, Store, StoreTrouble
+from runbook.snapshots.stores.catalogue import CLOCK_TOLERANCE
+from runbook.snapshots.stores.registry import open_store
 
 MAX_BYTES = 1 << 20
 TEXT_KEYS = ("file", "cluster", "level", "result", "finished")

@@ -14,8 +14,8 @@ from runbook.drill.evidence.audit import AuditPolicy, audit_stored
 from runbook.drill.evidence.pages import RESULTS
 from runbook.drill.evidence.statement import SUFFIX, UNNAMED
 from runbook.drill.record import Json
-from runbook.stores.base import Store
-from runbook.stores.catalogue import CLOCK_TOLERANCE
+from runbook.snapshots.stores.base import Store
+from runbook.snapshots.stores.catalogue import CLOCK_TOLERANCE
 
 STATEMENT_NAME = re.compile(rf"(?P<cluster>.+)-(?P<time>[0-9]{{8}}t[0-9]{{6}}z)-[0-9a-f]{{4}}{re.escape(SUFFIX)}")
 _MAX_SEARCHED_FOR_SCHEDULE = 100

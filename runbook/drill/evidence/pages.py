@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from runbook.base.text import duration, printable
 from runbook.drill.record import PHASES, Json
-from runbook.view.report.html import make_environment
+from runbook.operate.view.report.html import make_environment
 
 RESULTS = {"PASSED": "passed", "WARNED": "passed with warnings", "FAILED": "failed"}
 

@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from runbook.base.errors import UsageError
 from runbook.base.files import commit_file, replace_file
 from runbook.base.sshsig import Key, find_signer, fingerprint, is_valid_signature, load_key, new_key, split_signature
-from runbook.runs.directory import state_dir, user_at_machine
+from runbook.engine.runs.directory import state_dir, user_at_machine
 
 NAMESPACE = "runbook-drill"
 PAYLOAD_TYPE = "application/vnd.in-toto+json"

@@ -12,8 +12,8 @@ from runbook.base import formats
 from runbook.base.errors import RunbookError, Unverified
 from runbook.base.text import rfc3339
 from runbook.drill.record import DrillRecord, Json
-from runbook.model.drill_plan import Drill
-from runbook.runs.directory import user_at_machine
+from runbook.engine.runs.directory import user_at_machine
+from runbook.plan.drill_plan import Drill
 
 TYPE = "https://in-toto.io/Statement/v1"
 PREDICATE = "https://in-toto.io/attestation/test-result/v0.1"

@@ -27,10 +27,10 @@ from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.handle import OPERATOR
 from runbook.lab.layout import SHARED
-from runbook.model.drill_plan import Drill
-from runbook.model.plan import Cluster
-from runbook.planfile.schema import DRILL, path_of
-from runbook.sources.opening.opener import OpenedSnapshot
+from runbook.plan.drill_plan import Drill
+from runbook.plan.file.schema import DRILL, path_of
+from runbook.plan.plan import Cluster
+from runbook.snapshots.sources.opening.opener import OpenedSnapshot
 
 DESK = "desk"
 HOME = Path("/root")

@@ -16,9 +16,9 @@ from runbook.drill.game_day.desk import DESK, RUN_COMMAND
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.fill import connect_etcd
-from runbook.model.events import Event
-from runbook.model.step import Effect
-from runbook.procedures.registry import RESTORE
+from runbook.operate.registry import RESTORE
+from runbook.plan.events import Event
+from runbook.plan.step import Effect
 
 DAMAGE_SCRIPT = load(__file__, "damage", "game_day.DAMAGE")
 CALM_SECONDS = (10.0, 40.0)

@@ -16,9 +16,9 @@ from runbook.drill.record import DrillRecord, Json
 from runbook.drill.sandbox import sandbox
 from runbook.lab.errors import LabError
 from runbook.lab.programs import on_path
-from runbook.model.drill_plan import Drill
-from runbook.stores.base import StoreTrouble
-from runbook.stores.registry import open_store
+from runbook.plan.drill_plan import Drill
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.registry import open_store
 
 
 def play(drill: Drill, seed: int | None, emit: Callable[[Json], None], tell: Callable[[str], None]) -> Json:

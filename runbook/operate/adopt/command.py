@@ -8,20 +8,20 @@ from typing import Any
 from runbook.base.errors import NextStep, format_closing
 from runbook.base.layout import Screen
 from runbook.base.text import printable
-from runbook.guidance import explanation, run_commands
+from runbook.engine.runs.local_checks import local_plan_files, step_directory
+from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.parallel import connect
-from runbook.model.login_options import LoginOptions
-from runbook.model.plan import Plan
-from runbook.model.step import Target
-from runbook.model.transport import Claim, RunHosts
 from runbook.operate.adopt import takeover
 from runbook.operate.adopt.host_copies import AdoptRequest
 from runbook.operate.adopt.takeover import Takeover
-from runbook.runs.local_checks import local_plan_files, step_directory
-from runbook.runs.run_history import RunHistory
-from runbook.view import status
-from runbook.view.report.confirmed import find_confirmed_summary
+from runbook.operate.advice import explanation, run_commands
+from runbook.operate.view import status
+from runbook.operate.view.report.confirmed import find_confirmed_summary
+from runbook.plan.login_options import LoginOptions
+from runbook.plan.plan import Plan
+from runbook.plan.step import Target
+from runbook.plan.transport import Claim, RunHosts
 
 
 def adopt(hosts: Sequence[str], login: LoginOptions, workspace: str, run_id: str) -> tuple[dict[str, Any], str]:

@@ -6,11 +6,11 @@ from typing import Any
 
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.text import listed
-from runbook.model.command_lines import adopt_command
-from runbook.model.plan import Plan
-from runbook.planfile import writer
-from runbook.planfile.destinations import parse_for_editing
-from runbook.planfile.yaml_tree import text_at
+from runbook.plan.command_lines import adopt_command
+from runbook.plan.file import writer
+from runbook.plan.file.destinations import parse_for_editing
+from runbook.plan.file.yaml_tree import text_at
+from runbook.plan.plan import Plan
 
 
 def text_with_logins(run_plan: Plan, file_plan: Plan, run_id: str) -> bytes:

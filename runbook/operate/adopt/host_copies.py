@@ -14,13 +14,13 @@ from runbook.base import formats, typed_command
 from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.shell import load
 from runbook.base.untrusted import decode_base64_or_empty
+from runbook.engine.runs.journal import Line, first_line, public_key_for, scan
+from runbook.engine.runs.replicas import JOURNAL_FILE
 from runbook.hosts.small_files import READ_TIMEOUT, RemoteFile, fetch_files, parse_number, why_unusable
-from runbook.model.plan import Paths
-from runbook.model.step import Command, Result, Target
-from runbook.model.transport import HOST_LOCK_PATH, Hosts
-from runbook.model.trouble import HostFailure, HostFailureCause, describe_unread_hosts
-from runbook.runs.journal import Line, first_line, public_key_for, scan
-from runbook.runs.replicas import JOURNAL_FILE
+from runbook.plan.plan import Paths
+from runbook.plan.step import Command, Result, Target
+from runbook.plan.transport import HOST_LOCK_PATH, Hosts
+from runbook.plan.trouble import HostFailure, HostFailureCause, describe_unread_hosts
 
 PLAN_FILE, SETTINGS_FILE = "plan.yaml", "plan.resumed.yaml"
 LOOK = load(__file__, "list_runs", "host_copies.LOOK")

@@ -21,8 +21,12 @@ from runbook.base import formats
 from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.pasting import Prose, format_command
 from runbook.base.text import group_hosts_by_message, plural
-from runbook.model.events import Event
-from runbook.model.transport import HOST_LOCK_PATH
+from runbook.engine.runs import migrations, program_source
+from runbook.engine.runs.entries import EngineStart, entries_of, entry_of
+from runbook.engine.runs.journal import Line, first_line
+from runbook.engine.runs.replicas import JOURNAL_FILE
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate import registry
 from runbook.operate.adopt.host_copies import (
     MAX_RUNS,
     NO_RUN_DIRECTORY,
@@ -32,13 +36,9 @@ from runbook.operate.adopt.host_copies import (
     advise_another_host,
     unless_plan_names_hosts,
 )
-from runbook.procedures import registry
-from runbook.procedures.replay import replay
-from runbook.runs import migrations, program_source
-from runbook.runs.entries import EngineStart, entries_of, entry_of
-from runbook.runs.journal import Line, first_line
-from runbook.runs.replicas import JOURNAL_FILE
-from runbook.runs.run_history import RunHistory
+from runbook.operate.replay import replay
+from runbook.plan.events import Event
+from runbook.plan.transport import HOST_LOCK_PATH
 
 
 class EngineId(NamedTuple):

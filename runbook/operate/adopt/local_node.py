@@ -10,10 +10,10 @@ from typing import Any
 
 from runbook.hosts import this_machine
 from runbook.hosts.host_argument import parse_targets, with_ssh_config
-from runbook.model.plan import Node, Plan, Ssh, Worker
-from runbook.planfile import writer
-from runbook.planfile.destinations import parse_for_editing
-from runbook.planfile.yaml_tree import text_at
+from runbook.plan.file import writer
+from runbook.plan.file.destinations import parse_for_editing
+from runbook.plan.file.yaml_tree import text_at
+from runbook.plan.plan import Node, Plan, Ssh, Worker
 
 
 def adapt_plan_to_this_machine(plan: Plan, host_arguments: Sequence[str]) -> bytes:

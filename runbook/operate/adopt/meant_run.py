@@ -9,17 +9,17 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.errors import HostLocked, RunbookError
-from runbook.guidance.foreign_lock import host_locked_error
 from runbook.hosts.connecting import host_connector
-from runbook.model.host_lock import foreign_lock_reason, plan_name_in
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs
-from runbook.model.transport import READ_ONLY_CLAIM, Hosts
 from runbook.operate.adopt import plan_runs
 from runbook.operate.adopt.plan_runs import RunListing, RunOnHosts
+from runbook.operate.advice.foreign_lock import host_locked_error
+from runbook.operate.approved_plan import try_load_plan
 from runbook.operate.selection import plan_handle, run_selection
 from runbook.operate.selection.run_selection import LocalRun
-from runbook.runs.approved_plan import try_load_plan
+from runbook.plan.host_lock import foreign_lock_reason, plan_name_in
+from runbook.plan.plan import Plan
+from runbook.plan.step import RunInputs
+from runbook.plan.transport import READ_ONLY_CLAIM, Hosts
 
 
 @dataclass(frozen=True)

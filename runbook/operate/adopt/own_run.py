@@ -9,16 +9,16 @@ from pathlib import Path
 from runbook.base import terminal
 from runbook.base.errors import ClosingSentences, HostLocked, NextStep, Refused, UsageError
 from runbook.base.text import format_timestamp, listed, printable
-from runbook.guidance.foreign_lock import read_lock_holders
-from runbook.model.host_lock import describe_lock_holder
-from runbook.model.plan import Plan
-from runbook.model.transport import Hosts
+from runbook.engine.runs.directory import Run
 from runbook.operate.adopt import meant_run, plan_runs
 from runbook.operate.adopt.meant_run import MeantRun
 from runbook.operate.adopt.plan_runs import RunListing, RunOnHosts
+from runbook.operate.advice.foreign_lock import read_lock_holders
 from runbook.operate.selection import later_refusal, plan_handle, run_selection
-from runbook.planfile.problems import PlanErrors
-from runbook.runs.directory import Run
+from runbook.plan.file.problems import PlanErrors
+from runbook.plan.host_lock import describe_lock_holder
+from runbook.plan.plan import Plan
+from runbook.plan.transport import Hosts
 
 
 def select_run(name: str | None, verb: str, without: Sequence[str] = (), logins_file: Path | None = None) -> Run:

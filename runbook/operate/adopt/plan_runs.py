@@ -13,19 +13,19 @@ from pathlib import Path
 from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.pasting import format_command
 from runbook.base.text import columns, listed, printable
-from runbook.model.command_lines import adopt_command, triage_command
-from runbook.model.host_lock import plan_name_in
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs, Target
-from runbook.model.transport import Hosts
-from runbook.model.trouble import HostFailure
+from runbook.engine.runs import local_checks
 from runbook.operate.adopt import host_copies, journal_choice
 from runbook.operate.adopt.host_copies import NO_RUN_DIRECTORY, PLAN_FILE, HostCopy, KnownRuns
 from runbook.operate.adopt.journal_choice import JournalChoice
 from runbook.operate.selection import plan_handle
-from runbook.planfile import load as planfile
-from runbook.planfile.problems import PlanErrors
-from runbook.runs import local_checks
+from runbook.plan.command_lines import adopt_command, triage_command
+from runbook.plan.file import load as planfile
+from runbook.plan.file.problems import PlanErrors
+from runbook.plan.host_lock import plan_name_in
+from runbook.plan.plan import Plan
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.transport import Hosts
+from runbook.plan.trouble import HostFailure
 
 _TAKES_OVER = "takes over the run, and locks out its owner. Ask the owner first, if you can"
 

@@ -14,23 +14,23 @@ from dataclasses import replace
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError
 from runbook.base.state_directory import state_path
 from runbook.base.text import duration, format_timestamp, listed
-from runbook.guidance import run_commands
-from runbook.guidance.foreign_lock import read_lock_holders
-from runbook.model.events import Event
-from runbook.model.plan import Plan
-from runbook.model.transport import Hosts
+from runbook.engine.runs import host_records
+from runbook.engine.runs.directory import Run
+from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.adopt import host_copies, meant_run, plan_runs
 from runbook.operate.adopt.meant_run import MeantRun
 from runbook.operate.adopt.plan_runs import RunListing, RunOnHosts
+from runbook.operate.advice import run_commands
+from runbook.operate.advice.foreign_lock import read_lock_holders
+from runbook.operate.registry import procedure_of_run
+from runbook.operate.replay import replay
 from runbook.operate.selection import run_selection
 from runbook.operate.selection.run_selection import LocalRun
 from runbook.operate.status_reading import StatusReading, read_local_status, watch_journal
-from runbook.procedures.registry import procedure_of_run
-from runbook.procedures.replay import replay
-from runbook.runs import host_records
-from runbook.runs.directory import Run
-from runbook.runs.run_history import RunHistory
-from runbook.view import status
+from runbook.operate.view import status
+from runbook.plan.events import Event
+from runbook.plan.plan import Plan
+from runbook.plan.transport import Hosts
 
 POLL_INTERVAL = 5.0
 """Seconds between two looks of ``--follow``, each of which reads every host's journal."""

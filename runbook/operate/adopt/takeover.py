@@ -11,29 +11,29 @@ from pathlib import Path
 from runbook import __version__
 from runbook.base.errors import Halted, RepeatCommand
 from runbook.base.files import read_regular_file, replace_file
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs import host_records, local_checks, program_source
+from runbook.engine.runs.journal import Journal, now
+from runbook.engine.runs.replicas import JOURNAL_FILE, HostCopies
+from runbook.engine.runs.run_history import EXCLUDED_NODES_FIELD, RunHistory
 from runbook.hosts.host_argument import parse_targets
-from runbook.model.command_lines import adopt_command
-from runbook.model.events import Event
-from runbook.model.own_step import OwnStep
-from runbook.model.plan import OwnCheck, Plan, Ssh
-from runbook.model.run_status import RunStatus, Trigger
-from runbook.model.states import StepState, describe_command_failure
-from runbook.model.step import Phase, Result, RunInputs, Step, Target
-from runbook.model.transport import ANY_OWNER, NO_DIRECTORY, READ_ONLY_CLAIM, SUPERSEDED, Claim, RunHosts
 from runbook.operate.adopt import file_logins, host_copies, journal_choice, local_node, plan_runs
 from runbook.operate.adopt.host_copies import PLAN_FILE, SETTINGS_FILE, AdoptRequest, HostCopy
 from runbook.operate.adopt.journal_choice import JournalChoice
-from runbook.planfile import load as planfile
-from runbook.planfile import writer
-from runbook.planfile.problems import PlanErrors
-from runbook.planfile.yaml_tree import parse, text_at, to_editable
-from runbook.procedures.registry import procedure_of_run
-from runbook.procedures.replay import replay_run
-from runbook.runs import directory as runs
-from runbook.runs import host_records, local_checks, program_source
-from runbook.runs.journal import Journal, now
-from runbook.runs.replicas import JOURNAL_FILE, HostCopies
-from runbook.runs.run_history import EXCLUDED_NODES_FIELD, RunHistory
+from runbook.operate.registry import procedure_of_run
+from runbook.operate.replay import replay_run
+from runbook.plan.command_lines import adopt_command
+from runbook.plan.events import Event
+from runbook.plan.file import load as planfile
+from runbook.plan.file import writer
+from runbook.plan.file.problems import PlanErrors
+from runbook.plan.file.yaml_tree import parse, text_at, to_editable
+from runbook.plan.own_step import OwnStep
+from runbook.plan.plan import OwnCheck, Plan, Ssh
+from runbook.plan.run_status import RunStatus, Trigger
+from runbook.plan.states import StepState, describe_command_failure
+from runbook.plan.step import Phase, Result, RunInputs, Step, Target
+from runbook.plan.transport import ANY_OWNER, NO_DIRECTORY, READ_ONLY_CLAIM, SUPERSEDED, Claim, RunHosts
 
 THIS_MACHINE = "this machine"
 ENDED_STEP_STATES = (StepState.DONE, StepState.SKIPPED, StepState.FAILED)

@@ -10,22 +10,22 @@ from functools import partial
 
 from runbook.base.clock import RealClock
 from runbook.base.errors import Interrupted, TerminalClosed, UsageError, with_typed_options
-from runbook.guidance import next_steps
+from runbook.engine.runs.entries import StateChange
+from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.connecting import find_missing_login_files, host_connector
-from runbook.model.plan import Plan
-from runbook.model.reason import NEWER_WRITES
-from runbook.model.run_status import ROLLBACK_STATUSES
-from runbook.model.states import NOT_BEGUN, StepState
-from runbook.model.step import Effect, RunInputs
-from runbook.model.transport import READ_ONLY_CLAIM, Hosts
+from runbook.operate import journalled_stakes
+from runbook.operate.advice import next_steps
 from runbook.operate.consent import discarded_writes
 from runbook.operate.consent.last_look import LastLook
 from runbook.operate.consent.prompt import Assessment, Consent
-from runbook.procedures.registry import procedure_of_run
-from runbook.runs import journalled_stakes
-from runbook.runs.entries import StateChange
-from runbook.runs.run_history import RunHistory
-from runbook.view.progress import waiting
+from runbook.operate.registry import procedure_of_run
+from runbook.operate.view.progress import waiting
+from runbook.plan.plan import Plan
+from runbook.plan.reason import NEWER_WRITES
+from runbook.plan.run_status import ROLLBACK_STATUSES
+from runbook.plan.states import NOT_BEGUN, StepState
+from runbook.plan.step import Effect, RunInputs
+from runbook.plan.transport import READ_ONLY_CLAIM, Hosts
 
 Assessor = Callable[[Plan, RunInputs, RunHistory, Hosts], Assessment]
 

@@ -11,34 +11,34 @@ from dataclasses import replace
 
 from runbook.base.clock import Clock
 from runbook.base.errors import Halted
-from runbook.checks.preflight.connectivity import SILENT_CAUSES
-from runbook.checks.preflight.earlier_restores import SNAPSHOT_REVISION
-from runbook.checks.runner import inspect
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance.findings import (
+from runbook.engine.runs.entries import CheckResult
+from runbook.engine.runs.grown_bump import journalled_numbers
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate import before_the_run
+from runbook.operate.advice.findings import (
     always_recorded_check_ids,
     blocking_groups,
     drop_follow_on_findings,
     format_refusal,
 )
-from runbook.model.check import CheckList, CheckStep
-from runbook.model.earlier_look import HAD_QUORUM, EarlierLook
-from runbook.model.events import Event
-from runbook.model.finding import Finding, Rank, Severity, reference_of_check
-from runbook.model.observations import LossFigures, NamedMembers
-from runbook.model.plan import Plan
-from runbook.model.reason import CHECK_FAILED, NO_ANSWER, Reason
-from runbook.model.states import YES, HostAnswer, HostAnswers, ProbeVerdict
-from runbook.model.step import Effect, Phase, RunInputs, Step, Target
-from runbook.model.transport import Hosts
-from runbook.model.workers import workers_beyond_limit
 from runbook.operate.consent.prompt import Consent
 from runbook.operate.nodes import workers
-from runbook.procedures.registry import procedure_of_run
-from runbook.runs import before_the_run
-from runbook.runs.entries import CheckResult
-from runbook.runs.grown_bump import journalled_numbers
-from runbook.runs.run_history import RunHistory
+from runbook.operate.registry import procedure_of_run
+from runbook.plan.check import CheckList, CheckStep
+from runbook.plan.earlier_look import HAD_QUORUM, EarlierLook
+from runbook.plan.events import Event
+from runbook.plan.finding import Finding, Rank, Severity, reference_of_check
+from runbook.plan.observations import LossFigures, NamedMembers
+from runbook.plan.plan import Plan
+from runbook.plan.reason import CHECK_FAILED, NO_ANSWER, Reason
+from runbook.plan.states import YES, HostAnswer, HostAnswers, ProbeVerdict
+from runbook.plan.step import Effect, Phase, RunInputs, Step, Target
+from runbook.plan.transport import Hosts
+from runbook.plan.workers import workers_beyond_limit
+from runbook.restore.checks.preflight.connectivity import SILENT_CAUSES
+from runbook.restore.checks.preflight.earlier_restores import SNAPSHOT_REVISION
+from runbook.restore.checks.runner import inspect
 
 
 class RunChecks:

@@ -10,28 +10,24 @@ from functools import partial
 from runbook.base.errors import RunbookError
 from runbook.base.layout import Screen
 from runbook.base.text import format_timestamp, listed, plural
-from runbook.checks.preflight.running_keys import (
-    key_listing_question,
-    parse_live_keys,
-    revisions_at_stake,
-)
-from runbook.comparison.changes import Changes, compare
-from runbook.comparison.count import LossCount
-from runbook.comparison.protection.remaining import REDUCED_BY_EDITS
-from runbook.comparison.stamps import Stamps
-from runbook.comparison.summary import describe_effects, first_names, summarize
-from runbook.model.generation import OLD_DATA, Generation
-from runbook.model.plan import Plan
-from runbook.model.stakes import Loss, ServiceLevel, Stakes
-from runbook.model.step import Effect, RunInputs, Target
-from runbook.model.transport import Hosts
+from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.consent.prompt import Assessment, name_cluster_and_run
+from runbook.operate.journalled_stakes import latest_stakes
 from runbook.operate.late_rollback.rollback_source import read_set_aside_keys
-from runbook.procedures.set_aside_data import read_restored_revision
-from runbook.runs.journalled_stakes import latest_stakes
-from runbook.runs.run_history import RunHistory
-from runbook.view.preview.changed_objects import format_counts, list_hazard_rows, list_urgent_advice
-from runbook.view.preview.summary_rows import OBJECTS_LABEL_WIDTH, SummaryRow, format_hazards, format_rows
+from runbook.operate.view.preview.changed_objects import format_counts, list_hazard_rows, list_urgent_advice
+from runbook.operate.view.preview.summary_rows import OBJECTS_LABEL_WIDTH, SummaryRow, format_hazards, format_rows
+from runbook.plan.generation import OLD_DATA, Generation
+from runbook.plan.plan import Plan
+from runbook.plan.stakes import Loss, ServiceLevel, Stakes
+from runbook.plan.step import Effect, RunInputs, Target
+from runbook.plan.transport import Hosts
+from runbook.restore.checks.preflight.running_keys import key_listing_question, parse_live_keys, revisions_at_stake
+from runbook.restore.set_aside_data import read_restored_revision
+from runbook.snapshots.comparison.changes import Changes, compare
+from runbook.snapshots.comparison.count import LossCount
+from runbook.snapshots.comparison.protection.remaining import REDUCED_BY_EDITS
+from runbook.snapshots.comparison.stamps import Stamps
+from runbook.snapshots.comparison.summary import describe_effects, first_names, summarize
 
 
 @dataclass(frozen=True)

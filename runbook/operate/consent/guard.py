@@ -8,14 +8,10 @@ from functools import partial
 
 from runbook.base import terminal
 from runbook.base.errors import Halted, Interrupted, TerminalClosed, UsageError
-from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance.findings import blocking_groups
-from runbook.model.events import Event
-from runbook.model.finding import Finding
-from runbook.model.reason import MORE_AT_STAKE
-from runbook.model.stakes import COPY_OUTDATED, Stakes
-from runbook.model.step import Step
+from runbook.engine.runs.entries import CheckResult
+from runbook.operate import journalled_stakes
+from runbook.operate.advice.findings import blocking_groups
 from runbook.operate.consent import newer_writes, revival
 from runbook.operate.consent.assessment import has_begun_changing, is_before_outage
 from runbook.operate.consent.checking import RunChecks, first_check_step
@@ -23,9 +19,13 @@ from runbook.operate.consent.last_look import LastLook
 from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.consent.prompt import Assessment, Consent
 from runbook.operate.consent.rule import Action, Decision
-from runbook.runs import journalled_stakes
-from runbook.runs.entries import CheckResult
-from runbook.view.preview import question as question_view
+from runbook.operate.view.preview import question as question_view
+from runbook.plan.events import Event
+from runbook.plan.finding import Finding
+from runbook.plan.reason import MORE_AT_STAKE
+from runbook.plan.stakes import COPY_OUTDATED, Stakes
+from runbook.plan.step import Step
+from runbook.restore.checks.preflight.data_loss import WhatIsLost
 
 
 class Guard:

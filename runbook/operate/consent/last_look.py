@@ -13,32 +13,32 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from runbook.base.clock import Clock
-from runbook.checks.preflight.api_servers import ApiServersListed
-from runbook.checks.preflight.data_in_place import DataInPlace
-from runbook.checks.preflight.host_locks import OtherJobs
-from runbook.checks.preflight.members import ControlPlaneNodes, Members
-from runbook.checks.preflight.restore_needed import RestoreNeeded
-from runbook.checks.preflight.revision_bump import Bump
-from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
-from runbook.checks.preflight.unlisted_members import Peers
-from runbook.checks.static_pods.listeners import Listeners
-from runbook.checks.surveyed import is_slow
-from runbook.model import check_ids
-from runbook.model.check import Check, CheckList
-from runbook.model.finding import SETTLED_BY_RESTORE, Finding
-from runbook.model.observations import find_loss_finding
-from runbook.model.plan import Plan, RestorePlan
-from runbook.model.stakes import Stakes
-from runbook.model.states import FINISHED
-from runbook.model.step import RunInputs
-from runbook.model.transport import Hosts
+from runbook.control_plane.checks.surveyed import is_slow
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate import journalled_stakes
 from runbook.operate.consent import checking, discarded_writes
 from runbook.operate.consent.plan_stakes import stakes_of_plan
 from runbook.operate.consent.prompt import Assessment
 from runbook.operate.snapshots import approved_data
-from runbook.runs import journalled_stakes
-from runbook.runs.run_history import RunHistory
-from runbook.view.preview import question as question_view
+from runbook.operate.view.preview import question as question_view
+from runbook.plan import check_ids
+from runbook.plan.check import Check, CheckList
+from runbook.plan.finding import SETTLED_BY_RESTORE, Finding
+from runbook.plan.observations import find_loss_finding
+from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.stakes import Stakes
+from runbook.plan.states import FINISHED
+from runbook.plan.step import RunInputs
+from runbook.plan.transport import Hosts
+from runbook.restore.checks.preflight.api_servers import ApiServersListed
+from runbook.restore.checks.preflight.data_in_place import DataInPlace
+from runbook.restore.checks.preflight.host_locks import OtherJobs
+from runbook.restore.checks.preflight.members import ControlPlaneNodes, Members
+from runbook.restore.checks.preflight.restore_needed import RestoreNeeded
+from runbook.restore.checks.preflight.revision_bump import Bump
+from runbook.restore.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.restore.checks.preflight.unlisted_members import Peers
+from runbook.restore.checks.static_pods.listeners import Listeners
 
 WHAT_SERVES = (RestoreNeeded, Listeners, DataInPlace)
 WHO_ELSE_ACTS = (Members, Peers, ControlPlaneNodes, ApiServersListed, OtherJobs)

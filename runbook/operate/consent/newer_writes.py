@@ -10,19 +10,19 @@ from collections.abc import Sequence
 
 from runbook.base.errors import Halted
 from runbook.base.text import listed, plural
-from runbook.cluster.identity import setup_of
 from runbook.engine.run_handle import RunHandle
-from runbook.members.recovery.later_writes import LaterWrites, find_later_writes
-from runbook.model import data_directories, states
-from runbook.model.plan import Plan, RestorePlan
-from runbook.model.reason import NEWER_WRITES, NO_ANSWER, Reason
-from runbook.model.recovery_url import FRESHEST
-from runbook.model.services import ETCD
-from runbook.model.states import HostAnswer, HostAnswers, ProbeVerdict
-from runbook.model.step import Effect, Step, Target
-from runbook.procedures.set_aside_data import current_wal_dir
-from runbook.runs.entries import Absence, StateChange
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.entries import Absence, StateChange
+from runbook.engine.runs.run_history import RunHistory
+from runbook.hosts.programs.identity import setup_of
+from runbook.plan import data_directories, states
+from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.reason import NEWER_WRITES, NO_ANSWER, Reason
+from runbook.plan.recovery_url import FRESHEST
+from runbook.plan.services import ETCD
+from runbook.plan.states import HostAnswer, HostAnswers, ProbeVerdict
+from runbook.plan.step import Effect, Step, Target
+from runbook.restore.set_aside_data import current_wal_dir
+from runbook.snapshots.members.recovery.later_writes import LaterWrites, find_later_writes
 
 
 def promises_all_writes(plan: Plan) -> bool:

@@ -3,11 +3,11 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan
-from runbook.model.stakes import RollbackProspect, Stakes
-from runbook.model.step import RunInputs
-from runbook.runs.journalled_stakes import stakes_from_findings
+from runbook.operate.journalled_stakes import stakes_from_findings
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan
+from runbook.plan.stakes import RollbackProspect, Stakes
+from runbook.plan.step import RunInputs
 
 
 def stakes_of_plan(plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> Stakes:

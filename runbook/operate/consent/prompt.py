@@ -9,11 +9,11 @@ from runbook.base.clock import uptime
 from runbook.base.errors import UsageError
 from runbook.base.layout import Screen
 from runbook.base.text import visible
-from runbook.guidance.findings import blocking_groups
-from runbook.model.finding import Finding
-from runbook.model.stakes import Stakes, Worsening
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.advice.findings import blocking_groups
 from runbook.operate.consent.rule import Action, Decision, Responder, decide
-from runbook.runs.run_history import RunHistory
+from runbook.plan.finding import Finding
+from runbook.plan.stakes import Stakes, Worsening
 
 WAIT_SECONDS = 300
 """The answer to a prompt that has stood for so long follows a wait."""

@@ -14,20 +14,20 @@ from dataclasses import dataclass, replace
 
 from runbook.base.errors import Halted
 from runbook.base.text import listed
-from runbook.cluster.commands import path_in_run_dir
+from runbook.control_plane.supervisors.registry import supervisor
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import run_commands
-from runbook.model.observations import ClusterState
-from runbook.model.services import API_SERVER, ETCD
-from runbook.model.stakes import ServiceLevel
-from runbook.model.states import FINISHED, NOT_BEGUN, ProbeVerdict, StepState
-from runbook.model.step import Command, Effect, Probe, Target, probe
-from runbook.runs import journalled_stakes
-from runbook.runs.entries import HostCommand, StepChange
-from runbook.runs.host_records import COMMAND_KEY, UNDO_STATES
-from runbook.runs.run_history import RunHistory
-from runbook.supervisors.registry import supervisor
+from runbook.engine.runs.entries import HostCommand, StepChange
+from runbook.engine.runs.host_records import COMMAND_KEY, UNDO_STATES
+from runbook.engine.runs.run_history import RunHistory
+from runbook.hosts.programs.commands import path_in_run_dir
+from runbook.operate import journalled_stakes
+from runbook.operate.advice import run_commands
+from runbook.plan.observations import ClusterState
+from runbook.plan.services import API_SERVER, ETCD
+from runbook.plan.stakes import ServiceLevel
+from runbook.plan.states import FINISHED, NOT_BEGUN, ProbeVerdict, StepState
+from runbook.plan.step import Command, Effect, Probe, Target, probe
 
 STOPS = (Effect.BEGINS_OUTAGE, Effect.STOPS_ETCD)
 API_STARTED = "somebody else has started the API server"

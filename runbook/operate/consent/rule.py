@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from runbook.model.stakes import Stakes, Worsening
+from runbook.plan.stakes import Stakes, Worsening
 
 
 class Responder(Enum):

@@ -14,26 +14,26 @@ from datetime import UTC, datetime
 from urllib.parse import quote
 
 from runbook.base.errors import Refused
-from runbook.changes.log import ChangeLog, Restore
-from runbook.etcd_files.wal.entries import Entries
 from runbook.hosts.connecting import enter_lab
-from runbook.members.followed.restoring import BaseSnapshot, StoredLog
-from runbook.members.recovery.disks import Disk, HostDisk, open_host_disks
-from runbook.members.recovery.history import LoggedWrites, read_newest_log
-from runbook.members.recovery.kept_history import find_old_data
-from runbook.members.recovery.moment import rfc3339
-from runbook.model.fork import CLOCK_TOLERANCE, Forks
-from runbook.model.generation import BUMP_UNIT
-from runbook.model.plan import RestorePlan
-from runbook.model.step import RunInputs, Target
 from runbook.operate.forks.known import find_known_forks
 from runbook.operate.forks.replaced_data import ReplacedData, list_stored_bases, match_old_data
 from runbook.operate.snapshots.private_keys import load_keys_if_encrypted
 from runbook.operate.snapshots.unavailable import SnapshotUnavailable
-from runbook.sources import selection
-from runbook.stores import catalogue
-from runbook.stores.base import StoreTrouble
-from runbook.stores.sealing import Unsealable
+from runbook.plan.fork import CLOCK_TOLERANCE, Forks
+from runbook.plan.generation import BUMP_UNIT
+from runbook.plan.plan import RestorePlan
+from runbook.plan.step import RunInputs, Target
+from runbook.snapshots.etcd_files.wal.entries import Entries
+from runbook.snapshots.members.followed.restoring import BaseSnapshot, StoredLog
+from runbook.snapshots.members.recovery.change_log import ChangeLog, Restore
+from runbook.snapshots.members.recovery.disks import Disk, HostDisk, open_host_disks
+from runbook.snapshots.members.recovery.history import LoggedWrites, read_newest_log
+from runbook.snapshots.members.recovery.kept_history import find_old_data
+from runbook.snapshots.members.recovery.moment import rfc3339
+from runbook.snapshots.sources import selection
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.sealing import Unsealable
 
 SSH_WINDOW_SIZE = 1 << 18
 """Bytes in flight. SSH's buffers take several times as much memory."""

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from runbook.checks.preflight.earlier_restores import CLUSTER_UID, SEEN_REVISION, SNAPSHOT_REVISION
-from runbook.checks.preflight.snapshot_content import IN_PLACE, SNAPSHOT_END, SNAPSHOT_WRITTEN
-from runbook.model.fork import Fork
-from runbook.model.plan import Plan, RestorePlan
-from runbook.model.states import FINISHED
-from runbook.model.step import Effect
-from runbook.runs.entries import CheckResult, EngineStart, StepChange
-from runbook.runs.grown_bump import journalled_numbers, with_grown_bump
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.entries import CheckResult, EngineStart, StepChange
+from runbook.engine.runs.grown_bump import journalled_numbers, with_grown_bump
+from runbook.engine.runs.run_history import RunHistory
+from runbook.plan.fork import Fork
+from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.states import FINISHED
+from runbook.plan.step import Effect
+from runbook.restore.checks.preflight.earlier_restores import CLUSTER_UID, SEEN_REVISION, SNAPSHOT_REVISION
+from runbook.restore.checks.preflight.snapshot_content import IN_PLACE, SNAPSHOT_END, SNAPSHOT_WRITTEN
 
 
 def list_forks_of_run(plan: Plan, history: RunHistory) -> list[Fork]:

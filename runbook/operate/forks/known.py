@@ -10,17 +10,17 @@ from functools import partial
 from runbook.base.background import await_result, run_in_thread
 from runbook.base.errors import RunbookError
 from runbook.base.state_directory import state_path
+from runbook.engine.runs.directory import all_runs
 from runbook.hosts.connecting import find_missing_login_files
-from runbook.model.fork import Fork, Forks
-from runbook.model.plan import Node, Plan, RestorePlan, Snapshot
-from runbook.model.snapshot_url import parse_reference
 from runbook.operate.forks.from_journal import list_forks_of_run
-from runbook.planfile.load import load
-from runbook.procedures.replay import replay_run
-from runbook.runs.directory import all_runs
-from runbook.stores import fork_records
-from runbook.stores.base import StoreTrouble
-from runbook.stores.host import HostStore
+from runbook.operate.replay import replay_run
+from runbook.plan.file.load import load
+from runbook.plan.fork import Fork, Forks
+from runbook.plan.plan import Node, Plan, RestorePlan, Snapshot
+from runbook.plan.snapshot_url import parse_reference
+from runbook.snapshots.stores import fork_records
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.host import HostStore
 
 _MAX_RUNS = 50
 """Only so many of this machine's newest runs are read."""

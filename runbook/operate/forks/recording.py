@@ -17,16 +17,16 @@ from runbook.base.text import duration
 from runbook.base.untrusted import ParseError
 from runbook.base.waits import WAITS
 from runbook.engine.run_handle import RunHandle
-from runbook.model.events import Event
-from runbook.model.fork import Fork
-from runbook.model.plan import Node, Plan, StoreLocation
+from runbook.engine.runs.run_history import OWN_STORE, RunHistory
 from runbook.operate.forks.from_journal import list_forks_of_run
-from runbook.runs.run_history import OWN_STORE, RunHistory
-from runbook.stores import fork_records
-from runbook.stores.base import AlreadyThere, StoreTrouble
-from runbook.stores.host import HostStore
-from runbook.stores.registry import open_store
-from runbook.stores.sidecar import is_name
+from runbook.plan.events import Event
+from runbook.plan.fork import Fork
+from runbook.plan.plan import Node, Plan, StoreLocation
+from runbook.snapshots.stores import fork_records
+from runbook.snapshots.stores.base import AlreadyThere, StoreTrouble
+from runbook.snapshots.stores.host import HostStore
+from runbook.snapshots.stores.registry import open_store
+from runbook.snapshots.stores.sidecar import is_name
 
 
 class ForkRecorder:

@@ -15,23 +15,23 @@ from urllib.parse import quote
 
 from runbook.base.background import await_result, run_in_thread
 from runbook.hosts.connecting import enter_lab
-from runbook.members.followed.restoring import BaseSnapshot
-from runbook.members.followed.segment import LaterSegment
-from runbook.members.recovery.disks import open_host_disks
-from runbook.members.recovery.kept_history import find_old_data
-from runbook.model.fork import DataPoint, Fork, Forks
-from runbook.model.generation import generation_tag
-from runbook.model.hidden_directories import HiddenDirectory
-from runbook.model.plan import RestorePlan
-from runbook.model.recovery_url import FRESHEST
-from runbook.model.step import RunInputs, Target
 from runbook.operate.forks.known import find_known_forks
-from runbook.planfile.sources import store_file_url
-from runbook.sources import selection
-from runbook.sources.copies.copy import copy_from_sidecar
-from runbook.stores import catalogue
-from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.registry import open_store
+from runbook.plan.file.sources import store_file_url
+from runbook.plan.fork import DataPoint, Fork, Forks
+from runbook.plan.generation import generation_tag
+from runbook.plan.hidden_directories import HiddenDirectory
+from runbook.plan.plan import RestorePlan
+from runbook.plan.recovery_url import FRESHEST
+from runbook.plan.step import RunInputs, Target
+from runbook.snapshots.members.followed.restoring import BaseSnapshot
+from runbook.snapshots.members.followed.segment import LaterSegment
+from runbook.snapshots.members.recovery.disks import open_host_disks
+from runbook.snapshots.members.recovery.kept_history import find_old_data
+from runbook.snapshots.sources import selection
+from runbook.snapshots.sources.copies.copy import copy_from_sidecar
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.stores.registry import open_store
 
 
 @dataclass(frozen=True)

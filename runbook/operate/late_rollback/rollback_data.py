@@ -10,16 +10,13 @@ from typing import NoReturn
 from runbook.base.errors import Halted, NextStep, Refused
 from runbook.base.typed_command import Changes
 from runbook.base.untrusted import ParseError
-from runbook.cluster import etcd
 from runbook.engine.operation import CannotPrepareRollback
 from runbook.engine.run_handle import RunHandle
-from runbook.etcd_files.wal import summary as wal
-from runbook.etcd_files.wal.writes import UncertainEntries
-from runbook.guidance import run_commands
-from runbook.members.recovery.raft_order import Election
-from runbook.members.remote_reader import Unanswered, Unreadable
-from runbook.model.events import Event
-from runbook.model.generation import (
+from runbook.hosts.programs import etcd
+from runbook.operate.advice import run_commands
+from runbook.operate.late_rollback import rollback_source
+from runbook.plan.events import Event
+from runbook.plan.generation import (
     FIRST_GENERATION,
     MAX_REVISION,
     OLD_DATA,
@@ -27,10 +24,13 @@ from runbook.model.generation import (
     GenerationOptions,
     round_up_bump,
 )
-from runbook.model.states import FINISHED
-from runbook.model.step import Effect, Step, Target
-from runbook.operate.late_rollback import rollback_source
-from runbook.procedures import set_aside_data
+from runbook.plan.states import FINISHED
+from runbook.plan.step import Effect, Step, Target
+from runbook.restore import set_aside_data
+from runbook.snapshots.etcd_files.wal import summary as wal
+from runbook.snapshots.etcd_files.wal.writes import UncertainEntries
+from runbook.snapshots.members.recovery.raft_order import Election
+from runbook.snapshots.members.remote_reader import Unanswered, Unreadable
 
 
 class RollbackData:

@@ -8,26 +8,26 @@ from dataclasses import dataclass, field, replace
 
 from runbook.base import scratch
 from runbook.base.errors import Refused
-from runbook.cluster.identity import setup_of
-from runbook.comparison.stamps import Stamps
-from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.position import Position
-from runbook.etcd_files.wal.summary import Log
-from runbook.members.recovery import at_the_stop, passed_over
-from runbook.members.recovery.byte_sources import CommandSource
-from runbook.members.recovery.candidate import Candidate
-from runbook.members.recovery.database_choice import Shortlist
-from runbook.members.recovery.disks import ALL_FILES, Disk, HostDisk, in_parallel, read_whole_logs
-from runbook.members.recovery.dissent import point_of
-from runbook.members.recovery.election import OUTSIDE_HISTORY, elect_undisputed, gather_evidence
-from runbook.members.recovery.emptiness import is_wiped
-from runbook.members.recovery.raft_order import Election, Standing
-from runbook.members.remote_reader import Unreadable
-from runbook.model.recovery_url import FRESHEST
-from runbook.model.step import Target
-from runbook.model.transport import Hosts
-from runbook.procedures import set_aside_data
-from runbook.stores.copying.host_files import LARGE_FILE_BYTES
+from runbook.hosts.programs.identity import setup_of
+from runbook.plan.recovery_url import FRESHEST
+from runbook.plan.step import Target
+from runbook.plan.transport import Hosts
+from runbook.restore import set_aside_data
+from runbook.snapshots.comparison.stamps import Stamps
+from runbook.snapshots.etcd_files.format.bolt import NotBolt
+from runbook.snapshots.etcd_files.format.position import Position
+from runbook.snapshots.etcd_files.wal.summary import Log
+from runbook.snapshots.members.recovery import at_the_stop, passed_over
+from runbook.snapshots.members.recovery.byte_sources import CommandSource
+from runbook.snapshots.members.recovery.candidate import Candidate
+from runbook.snapshots.members.recovery.database_choice import Shortlist
+from runbook.snapshots.members.recovery.disks import ALL_FILES, Disk, HostDisk, in_parallel, read_whole_logs
+from runbook.snapshots.members.recovery.dissent import point_of
+from runbook.snapshots.members.recovery.election import OUTSIDE_HISTORY, elect_undisputed, gather_evidence
+from runbook.snapshots.members.recovery.emptiness import is_wiped
+from runbook.snapshots.members.recovery.raft_order import Election, Standing
+from runbook.snapshots.members.remote_reader import Unreadable
+from runbook.snapshots.stores.copying.host_files import LARGE_FILE_BYTES
 
 _WAL_FILE_BYTES = 100_000_000
 """Bytes. A larger log has a full file; a single one may be almost only zeros."""

@@ -7,21 +7,21 @@ from contextlib import closing
 from dataclasses import replace
 
 from runbook.base.errors import NextStep, UsageError
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.commands import read_only_command
 from runbook.hosts.connecting import find_missing_login_files, host_connector
-from runbook.model import repair_order
-from runbook.model.absent_nodes import require_absent_minority
-from runbook.model.command_lines import triage_command
-from runbook.model.events import Event
-from runbook.model.plan import Plan
-from runbook.model.run_status import ROLLBACK_STATUSES
-from runbook.model.states import FINISHED
-from runbook.model.step import Effect, RunInputs
-from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.operate.nodes import workers
-from runbook.procedures.replay import replay
-from runbook.runs.journal import Journal
-from runbook.runs.run_history import RunHistory
+from runbook.operate.replay import replay
+from runbook.plan import repair_order
+from runbook.plan.absent_nodes import require_absent_minority
+from runbook.plan.command_lines import triage_command
+from runbook.plan.events import Event
+from runbook.plan.plan import Plan
+from runbook.plan.run_status import ROLLBACK_STATUSES
+from runbook.plan.states import FINISHED
+from runbook.plan.step import Effect, RunInputs
+from runbook.plan.transport import READ_ONLY_CLAIM
 
 
 def require_repair_nodes_present(plan: Plan, absent: tuple[str, ...]) -> None:

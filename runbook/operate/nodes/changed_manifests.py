@@ -16,28 +16,28 @@ from runbook.base.errors import Halted, NextStep, RepeatCommand, UsageError
 from runbook.base.pasting import as_root_on
 from runbook.base.redaction import redact
 from runbook.base.text import plural, printable
-from runbook.checks.facts.host import CONFIG, judge_changed_config, parse_configuration
-from runbook.checks.preflight.api_servers import ApiServerManifest
-from runbook.checks.preflight.services_start import ServicesStart
-from runbook.checks.surveyed import SurveyAnswers
+from runbook.control_plane.checks.facts.host import CONFIG, judge_changed_config, parse_configuration
+from runbook.control_plane.checks.surveyed import SurveyAnswers
+from runbook.control_plane.supervisors import flag_table
+from runbook.control_plane.supervisors.registry import supervisor
+from runbook.control_plane.supervisors.static_pods.manifest_files import COMPONENTS_BY_FILE, read_references
+from runbook.control_plane.supervisors.systemd import unit
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import next_steps, run_commands
-from runbook.guidance.ignored_checks import advice_to_ignore
-from runbook.model import data_directories
-from runbook.model.events import Event
-from runbook.model.finding import Finding
-from runbook.model.ignoring import apply_ignored_checks
-from runbook.model.plan import Node, Plan, Worker
-from runbook.model.services import API_SERVER
-from runbook.model.states import HostAnswers, describe_command_failure
-from runbook.model.step import Result, Target
-from runbook.model.transport import Hosts
-from runbook.procedures.registry import procedure_for_plan
-from runbook.runs.run_history import RunHistory
-from runbook.supervisors import flag_table
-from runbook.supervisors.registry import supervisor
-from runbook.supervisors.static_pods.manifest_files import COMPONENTS_BY_FILE, read_references
-from runbook.supervisors.systemd import unit
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.advice import next_steps, run_commands
+from runbook.operate.advice.ignored_checks import advice_to_ignore
+from runbook.operate.registry import procedure_for_plan
+from runbook.plan import data_directories
+from runbook.plan.events import Event
+from runbook.plan.finding import Finding
+from runbook.plan.ignoring import apply_ignored_checks
+from runbook.plan.plan import Node, Plan, Worker
+from runbook.plan.services import API_SERVER
+from runbook.plan.states import HostAnswers, describe_command_failure
+from runbook.plan.step import Result, Target
+from runbook.plan.transport import Hosts
+from runbook.restore.checks.preflight.api_servers import ApiServerManifest
+from runbook.restore.checks.preflight.services_start import ServicesStart
 
 MAX_DIFF_LINES = 40
 """Maximum lines of a diff in a message; the rest is only counted."""

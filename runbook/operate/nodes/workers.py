@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from runbook.checks.preflight.connectivity import Reachable
-from runbook.checks.preflight.snapshot_content import format_names
-from runbook.checks.preflight.workers import Workers
 from runbook.engine.run_handle import RunHandle
+from runbook.engine.runs.entries import CheckResult, HostCommand, StateChange, StepChange, entry_of
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.commands import read_only_command
-from runbook.model.events import Event
-from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity
-from runbook.model.plan import Plan
-from runbook.model.states import ProbeVerdict
-from runbook.model.workers import (
+from runbook.plan.events import Event
+from runbook.plan.finding import ADVICE_FOR_LATER, Finding, Severity
+from runbook.plan.plan import Plan
+from runbook.plan.states import ProbeVerdict
+from runbook.plan.workers import (
     FURTHER_WORKERS_KEY,
     NOT_READY,
     PLANNED,
@@ -23,9 +23,9 @@ from runbook.model.workers import (
     WorkersBefore,
     workers_beyond_limit,
 )
-from runbook.runs.entries import CheckResult, HostCommand, StateChange, StepChange, entry_of
-from runbook.runs.journal import Journal
-from runbook.runs.run_history import RunHistory
+from runbook.restore.checks.preflight.connectivity import Reachable
+from runbook.restore.checks.preflight.snapshot_content import format_names
+from runbook.restore.checks.preflight.workers import Workers
 
 _MAX_NAMED_WORKERS = 10
 

@@ -7,11 +7,11 @@ from pathlib import Path
 
 from runbook.base import terminal
 from runbook.base.text import listed, printable
-from runbook.checks.shell_text import scripts_in
-from runbook.model.events import Event
-from runbook.model.plan import Plan
-from runbook.runs.local_checks import approval_digest, step_directory, steps_on_this_machine, vouches_for
-from runbook.runs.run_history import RunHistory
+from runbook.control_plane.checks.shell_text import scripts_in
+from runbook.engine.runs.local_checks import approval_digest, step_directory, steps_on_this_machine, vouches_for
+from runbook.engine.runs.run_history import RunHistory
+from runbook.plan.events import Event
+from runbook.plan.plan import Plan
 
 
 def should_start_beside(file_plan: Plan, approved_plan: Plan, history: RunHistory) -> bool:

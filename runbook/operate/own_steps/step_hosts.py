@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from runbook.engine.run_handle import RunHandle
-from runbook.model.own_step import ANY, WORKERS
-from runbook.model.states import StepState
-from runbook.model.step import Target
-from runbook.model.step_places import is_on
+from runbook.engine.runs.own_steps import OwnStepRecord
 from runbook.operate.nodes.workers import find_absent_workers
-from runbook.procedures.own_steps import PlanStep
-from runbook.runs.own_steps import OwnStepRecord
+from runbook.plan.own_step import ANY, WORKERS
+from runbook.plan.states import StepState
+from runbook.plan.step import Target
+from runbook.plan.step_places import is_on
+from runbook.restore.own_steps import PlanStep
 
 
 @dataclass(frozen=True)

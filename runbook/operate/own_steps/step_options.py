@@ -8,14 +8,14 @@ from dataclasses import asdict, dataclass
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.pasting import format_command
 from runbook.base.untrusted import short_repr
-from runbook.model.own_step import OWN_STEPS, SKIPPED_STEPS, ListedStep, header_with_pauses, list_own_steps
-from runbook.model.plan import Plan
-from runbook.model.run_status import ROLLBACK_STATUSES, RunStatus
-from runbook.planfile.rules import describe_choices
-from runbook.procedures.registry import procedure_of_run
-from runbook.runs.approved_plan import try_load_plan
-from runbook.runs.directory import Run
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.directory import Run
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.approved_plan import try_load_plan
+from runbook.operate.registry import procedure_of_run
+from runbook.plan.file.rules import describe_choices
+from runbook.plan.own_step import OWN_STEPS, SKIPPED_STEPS, ListedStep, header_with_pauses, list_own_steps
+from runbook.plan.plan import Plan
+from runbook.plan.run_status import ROLLBACK_STATUSES, RunStatus
 
 NOTHING_CHANGED = "this command changed nothing"
 

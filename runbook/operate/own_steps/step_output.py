@@ -6,11 +6,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 
-from runbook.cluster.commands import path_in_run_dir
-from runbook.model.step import Action, Command, Result, Target
-from runbook.model.step_output import GAP, KEPT_BYTES
-from runbook.model.transport import CommandRecorder, Hosts
-from runbook.runs.step_logs import StepLogs
+from runbook.engine.runs.step_logs import StepLogs
+from runbook.hosts.programs.commands import path_in_run_dir
+from runbook.plan.step import Action, Command, Result, Target
+from runbook.plan.step_output import GAP, KEPT_BYTES
+from runbook.plan.transport import CommandRecorder, Hosts
 
 
 @dataclass(frozen=True)

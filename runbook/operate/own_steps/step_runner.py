@@ -7,26 +7,26 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from runbook.base.errors import HostLocked, Refused
-from runbook.cluster.clients import kubectl
 from runbook.engine.executor import ActionSender
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import own_steps
-from runbook.model.events import Event
-from runbook.model.own_step import LOCAL, OwnStep
-from runbook.model.reason import COMMAND_FAILED, NO_ANSWER, NOT_APPROVED, NOT_DONE, PAUSED, Reason
-from runbook.model.run_status import RunStatus, Trigger
-from runbook.model.states import READY, YES, HostAnswer, HostAnswers, ProbeVerdict, StepState
-from runbook.model.step import Action, Command, Result, Step, Target
-from runbook.model.time_limit import STEP_TIMEOUT_SETTING, TIMED_OUT, TimeLimit, describe_timeout
-from runbook.model.transport import CommandRecorder, FileChunk
+from runbook.engine.runs.host_records import COMMAND_KEY, MAX_COMMANDS_PER_HOST, UNDO_STATES
+from runbook.engine.runs.journal import Line
+from runbook.engine.runs.local_checks import step_directory
+from runbook.engine.runs.own_steps import PREPARE, OwnStepRecord
+from runbook.engine.runs.step_logs import StepLogs
+from runbook.hosts.programs.clients import kubectl
+from runbook.operate.advice import own_steps
 from runbook.operate.own_steps.step_hosts import StepHosts, choose_hosts
 from runbook.operate.own_steps.step_output import OutputRecorder, fetch_outputs, with_live_output
-from runbook.procedures.own_steps import PlanStep
-from runbook.runs.host_records import COMMAND_KEY, MAX_COMMANDS_PER_HOST, UNDO_STATES
-from runbook.runs.journal import Line
-from runbook.runs.local_checks import step_directory
-from runbook.runs.own_steps import PREPARE, OwnStepRecord
-from runbook.runs.step_logs import StepLogs
+from runbook.plan.events import Event
+from runbook.plan.own_step import LOCAL, OwnStep
+from runbook.plan.reason import COMMAND_FAILED, NO_ANSWER, NOT_APPROVED, NOT_DONE, PAUSED, Reason
+from runbook.plan.run_status import RunStatus, Trigger
+from runbook.plan.states import READY, YES, HostAnswer, HostAnswers, ProbeVerdict, StepState
+from runbook.plan.step import Action, Command, Result, Step, Target
+from runbook.plan.time_limit import STEP_TIMEOUT_SETTING, TIMED_OUT, TimeLimit, describe_timeout
+from runbook.plan.transport import CommandRecorder, FileChunk
+from runbook.restore.own_steps import PlanStep
 
 RunLocally = Callable[[Command, Path], Result]
 _UNAPPROVED = HostAnswer(

@@ -14,20 +14,20 @@ from datetime import UTC, datetime
 from runbook.base.errors import NextStep, RepeatCommand, UsageError
 from runbook.base.pasting import format_command
 from runbook.hosts.connecting import host_connector
-from runbook.model.command_lines import preview_command
-from runbook.model.plan import Plan, RestorePlan, Snapshot
-from runbook.model.recovery_url import parse_deleted_object
-from runbook.model.snapshot_url import parse_reference
-from runbook.model.stakes import DataState, OldData, ServiceLevel, Stakes
-from runbook.model.step import RunInputs
-from runbook.model.times import parse_time
-from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.operate.planning.digest import adds_content, extend_digest
 from runbook.operate.planning.preflight import require_login_files
 from runbook.operate.planning.prepare import PreparedRun
 from runbook.operate.planning.run_inputs import fill_in_checksums, stored_file_sha256
-from runbook.procedures.registry import extension_of
-from runbook.view.progress import waiting
+from runbook.operate.registry import extension_of
+from runbook.operate.view.progress import waiting
+from runbook.plan.command_lines import preview_command
+from runbook.plan.plan import Plan, RestorePlan, Snapshot
+from runbook.plan.recovery_url import parse_deleted_object
+from runbook.plan.snapshot_url import parse_reference
+from runbook.plan.stakes import DataState, OldData, ServiceLevel, Stakes
+from runbook.plan.step import RunInputs
+from runbook.plan.times import parse_time
+from runbook.plan.transport import READ_ONLY_CLAIM
 
 NO_DATA = "no-data"
 SHORT_OF_SERVING = (ServiceLevel.DOWN, ServiceLevel.ETCD, ServiceLevel.NO_API)

@@ -6,14 +6,14 @@ from collections.abc import Callable
 from typing import Any
 
 from runbook import __version__
-from runbook.model.check import CheckStep
-from runbook.model.plan import Plan, RestorePlan
-from runbook.model.plan_digest import plan_digest
-from runbook.model.portable_plan import make_portable
-from runbook.model.procedure import Procedure
-from runbook.model.step import Action, Command, Effect, Probe, RunInputs, Upload
-from runbook.procedures.outline import CheckOutline, HostOutline, RunOutline, StepOutline, outline_run
-from runbook.view.preview.previewed_run import PreviewedRun
+from runbook.operate.outline import CheckOutline, HostOutline, RunOutline, StepOutline, outline_run
+from runbook.operate.view.preview.previewed_run import PreviewedRun
+from runbook.plan.check import CheckStep
+from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.plan_digest import plan_digest
+from runbook.plan.portable_plan import make_portable
+from runbook.plan.procedure import Procedure
+from runbook.plan.step import Action, Command, Effect, Probe, RunInputs, Upload
 
 _CONTENT_DIGITS = 56
 

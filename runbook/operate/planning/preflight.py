@@ -16,42 +16,42 @@ from runbook.base.errors import NextStep, Refused, RunbookError, format_closing
 from runbook.base.layout import Screen
 from runbook.base.pasting import format_command
 from runbook.base.text import listed
-from runbook.checks.preflight.connectivity import SILENT_CAUSES
-from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.checks.preflight.snapshot_content import begin_reading
-from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
-from runbook.checks.runner import inspect
-from runbook.guidance import findings as finding_text
-from runbook.guidance.foreign_lock import host_locked_error
-from runbook.guidance.ignored_checks import find_needless_entries
-from runbook.guidance.past_checks import add_ways_past_checks
 from runbook.hosts import throughput
 from runbook.hosts.connecting import find_missing_login_files, host_connector, plan_targets
 from runbook.hosts.parallel import SshHosts
-from runbook.model.command_lines import (
+from runbook.operate.advice import findings as finding_text
+from runbook.operate.advice.foreign_lock import host_locked_error
+from runbook.operate.advice.ignored_checks import find_needless_entries
+from runbook.operate.advice.past_checks import add_ways_past_checks
+from runbook.operate.consent.plan_stakes import stakes_of_plan
+from runbook.operate.forks.known import with_known_forks
+from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
+from runbook.operate.planning.webhook_ports import find_unreachable_webhooks
+from runbook.operate.registry import extension_of, procedure_for_plan
+from runbook.operate.snapshots import snapshot_supply
+from runbook.operate.view.preview import estimate, repair, restore
+from runbook.operate.view.preview.changed_objects import MAX_KINDS
+from runbook.operate.view.preview.summary_rows import StakesSummary
+from runbook.operate.view.progress import waiting
+from runbook.operate.view.report.data_loss import predict_loss
+from runbook.plan.command_lines import (
     advise_after_lost_quorum,
     advise_triage_first,
     preview_command,
     run_command,
     triage_command,
 )
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan, RestorePlan
-from runbook.model.reason import HOST_LOCKED, Reason
-from runbook.model.step import RunInputs, Target
-from runbook.model.transport import READ_ONLY_CLAIM, Hosts
-from runbook.operate.consent.plan_stakes import stakes_of_plan
-from runbook.operate.forks.known import with_known_forks
-from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
-from runbook.operate.planning.webhook_ports import find_unreachable_webhooks
-from runbook.operate.snapshots import snapshot_supply
-from runbook.procedures.registry import extension_of, procedure_for_plan
-from runbook.stores.copying import shared_copy
-from runbook.view.preview import estimate, repair, restore
-from runbook.view.preview.changed_objects import MAX_KINDS
-from runbook.view.preview.summary_rows import StakesSummary
-from runbook.view.progress import waiting
-from runbook.view.report.data_loss import predict_loss
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.reason import HOST_LOCKED, Reason
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.transport import READ_ONLY_CLAIM, Hosts
+from runbook.restore.checks.preflight.connectivity import SILENT_CAUSES
+from runbook.restore.checks.preflight.data_loss import TRIAGE_FIRST
+from runbook.restore.checks.preflight.snapshot_content import begin_reading
+from runbook.restore.checks.preflight.snapshot_integrity import snapshot_sha256_from
+from runbook.restore.checks.runner import inspect
+from runbook.snapshots.stores.copying import shared_copy
 
 
 @dataclass

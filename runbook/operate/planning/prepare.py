@@ -8,11 +8,7 @@ from dataclasses import dataclass
 
 from runbook.base.errors import NextStep
 from runbook.base.pasting import format_command
-from runbook.guidance.ignored_checks import OPTION, PLAN_KEY, require_ignorable
-from runbook.model.command_lines import preview_command
-from runbook.model.plan import Plan
-from runbook.model.procedure import Procedure
-from runbook.model.step import RunInputs
+from runbook.operate.advice.ignored_checks import OPTION, PLAN_KEY, require_ignorable
 from runbook.operate.forks.known import with_known_forks
 from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.planning.digest import digest_of
@@ -22,9 +18,13 @@ from runbook.operate.planning.run_inputs import (
     inputs_for_checks,
     offline_inputs,
 )
+from runbook.operate.registry import procedure_for_plan
 from runbook.operate.snapshots import store_selection
-from runbook.procedures.registry import procedure_for_plan
-from runbook.view.progress import waiting
+from runbook.operate.view.progress import waiting
+from runbook.plan.command_lines import preview_command
+from runbook.plan.plan import Plan
+from runbook.plan.procedure import Procedure
+from runbook.plan.step import RunInputs
 
 HASHING_MESSAGE = "verifying the snapshot"
 

@@ -16,20 +16,20 @@ from runbook.base import debug_log
 from runbook.base.background import await_result, run_in_thread
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.pasting import format_command
-from runbook.checks.preflight.snapshot_content import begin_reading
-from runbook.cluster import tools
 from runbook.hosts.connecting import preconnect
-from runbook.model.absent_nodes import require_absent_minority, require_all_fresh_hosts
-from runbook.model.command_lines import preview_command
-from runbook.model.plan import Plan, RestorePlan, Snapshot
-from runbook.model.snapshot_url import parse_reference
-from runbook.model.step import Command, RunInputs
-from runbook.model.transport import Hosts
+from runbook.hosts.programs import tools
 from runbook.operate.nodes.absent_hosts import require_repair_nodes_present
-from runbook.procedures.file_digest import DIGEST
-from runbook.sources.opening.flaws import Use
-from runbook.sources.opening.opener import open_snapshot
-from runbook.view.progress import waiting
+from runbook.operate.view.progress import waiting
+from runbook.plan.absent_nodes import require_absent_minority, require_all_fresh_hosts
+from runbook.plan.command_lines import preview_command
+from runbook.plan.plan import Plan, RestorePlan, Snapshot
+from runbook.plan.snapshot_url import parse_reference
+from runbook.plan.step import Command, RunInputs
+from runbook.plan.transport import Hosts
+from runbook.restore.checks.preflight.snapshot_content import begin_reading
+from runbook.restore.file_digest import DIGEST
+from runbook.snapshots.sources.opening.flaws import Use
+from runbook.snapshots.sources.opening.opener import open_snapshot
 
 
 def _hash_tools(plan: Plan) -> dict[str, str]:

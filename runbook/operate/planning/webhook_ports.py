@@ -5,12 +5,12 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
-from runbook.checks.preflight.notify_secrets import Webhooks
-from runbook.model.finding import Finding, Rank
-from runbook.model.plan import Plan
-from runbook.model.webhook import MEANINGS, Fault, Webhook
-from runbook.planfile.webhooks import UnusableSecret, read_webhook_url
-from runbook.view.notify.posting import try_connection
+from runbook.operate.view.notify.posting import try_connection
+from runbook.plan.file.webhooks import UnusableSecret, read_webhook_url
+from runbook.plan.finding import Finding, Rank
+from runbook.plan.plan import Plan
+from runbook.plan.webhook import MEANINGS, Fault, Webhook
+from runbook.restore.checks.preflight.notify_secrets import Webhooks
 
 
 def find_unreachable_webhooks(plan: Plan) -> list[Finding]:

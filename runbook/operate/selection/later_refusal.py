@@ -8,13 +8,13 @@ from pathlib import Path
 
 from runbook.base.errors import NextStep, RunbookError, UsageError
 from runbook.base.text import format_timestamp
-from runbook.guidance import run_commands
-from runbook.model.plan import Plan
-from runbook.model.run_status import RunStatus
+from runbook.engine.runs.directory import Run
+from runbook.operate.advice import run_commands
 from runbook.operate.selection import run_selection
 from runbook.operate.selection.run_selection import LocalRun
-from runbook.planfile import load as planfile
-from runbook.runs.directory import Run
+from runbook.plan.file import load as planfile
+from runbook.plan.plan import Plan
+from runbook.plan.run_status import RunStatus
 
 
 @contextlib.contextmanager

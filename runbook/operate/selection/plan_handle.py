@@ -7,9 +7,9 @@ import os
 from dataclasses import replace
 from pathlib import Path
 
-from runbook.model.plan import Plan
-from runbook.planfile import load as planfile
-from runbook.planfile.problems import PlanErrors
+from runbook.plan.file import load as planfile
+from runbook.plan.file.problems import PlanErrors
+from runbook.plan.plan import Plan
 
 _UNUSED_SOURCE = "s3://bucket/snapshot.db"
 """Goes with every other key of ``spec.snapshot``. Nothing reads it."""

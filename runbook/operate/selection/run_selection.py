@@ -15,19 +15,19 @@ from runbook.base.errors import NextStep, RepeatCommand, RunbookError, UsageErro
 from runbook.base.pasting import format_command, format_word
 from runbook.base.state_directory import state_path, usual_state_path
 from runbook.base.text import columns, format_timestamp, visible
-from runbook.guidance import run_commands
-from runbook.guidance.explanation import describe_unreadable
-from runbook.model.host_lock import plan_name_in
-from runbook.model.plan import Plan
-from runbook.model.run_status import ENDED_STATES
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs.directory import Run
+from runbook.engine.runs.journal import ends_with_closing
+from runbook.engine.runs.local_checks import local_plan_files
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.advice import run_commands
+from runbook.operate.advice.explanation import describe_unreadable
+from runbook.operate.approved_plan import try_load_plan
+from runbook.operate.replay import replay_run
 from runbook.operate.selection import plan_handle
-from runbook.procedures.replay import replay_run
-from runbook.runs import directory as runs
-from runbook.runs.approved_plan import try_load_plan
-from runbook.runs.directory import Run
-from runbook.runs.journal import ends_with_closing
-from runbook.runs.local_checks import local_plan_files
-from runbook.runs.run_history import RunHistory
+from runbook.plan.host_lock import plan_name_in
+from runbook.plan.plan import Plan
+from runbook.plan.run_status import ENDED_STATES
 
 _FULL_RUN_ID = re.compile(r".+-\d{8}t\d{6}z-[0-9a-f]{4}")
 """A complete run ID."""

@@ -7,13 +7,13 @@ from dataclasses import replace
 
 from runbook.base.errors import NextStep
 from runbook.engine.probing import ask_once
+from runbook.engine.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
 from runbook.hosts.commands import ssh_command
-from runbook.model.plan import RestorePlan
-from runbook.model.states import FINISHED
-from runbook.model.step import Command, Effect, RunInputs, Target
-from runbook.model.transport import Hosts
-from runbook.procedures.registry import procedure_of_run
-from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
+from runbook.operate.registry import procedure_of_run
+from runbook.plan.plan import RestorePlan
+from runbook.plan.states import FINISHED
+from runbook.plan.step import Command, Effect, RunInputs, Target
+from runbook.plan.transport import Hosts
 
 CONTINUES_WITH_STAGED_COPY = "the run goes on with the approved snapshot, which all hosts have"
 

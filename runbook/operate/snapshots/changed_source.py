@@ -8,12 +8,12 @@ from functools import partial
 from runbook.base.background import ends_within, run_in_thread
 from runbook.base.errors import RunbookError
 from runbook.base.waits import WAITS
-from runbook.model.plan import RestorePlan, StoreLocation
-from runbook.model.snapshot_url import SnapshotReference
-from runbook.runs.run_history import SNAPSHOT_STAMP, RunHistory
-from runbook.sources.selection import NoneFits, find
-from runbook.stores.base import StoreTrouble
-from runbook.stores.registry import open_store
+from runbook.engine.runs.run_history import SNAPSHOT_STAMP, RunHistory
+from runbook.plan.plan import RestorePlan, StoreLocation
+from runbook.plan.snapshot_url import SnapshotReference
+from runbook.snapshots.sources.selection import NoneFits, find
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.registry import open_store
 
 _STAMP_OF_NO_FILE = "unknown"
 

@@ -9,13 +9,13 @@ from runbook.base.background import ends_within, run_in_thread
 from runbook.base.errors import Halted, NextStep
 from runbook.base.waits import WAITS
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import run_commands
-from runbook.model.events import Event
-from runbook.model.plan import RestorePlan
-from runbook.model.reason import LAST_COPY
-from runbook.model.run_status import RunStatus
-from runbook.model.step import Effect
+from runbook.operate.advice import run_commands
 from runbook.operate.snapshots import approved_data, run_supply
+from runbook.plan.events import Event
+from runbook.plan.plan import RestorePlan
+from runbook.plan.reason import LAST_COPY
+from runbook.plan.run_status import RunStatus
+from runbook.plan.step import Effect
 
 
 def require_snapshot_survives_undo(active_run: RunHandle, failure: str) -> None:

@@ -12,10 +12,10 @@ from runbook.base.debug_log import logger
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.hosts.upload import SourceError
-from runbook.model.plan import Plan
-from runbook.model.step import Action, Upload
-from runbook.sources.opening import held_copy
-from runbook.stores.copying.host_files import HostFiles
+from runbook.plan.plan import Plan
+from runbook.plan.step import Action, Upload
+from runbook.snapshots.sources.opening import held_copy
+from runbook.snapshots.stores.copying.host_files import HostFiles
 
 
 def relay_uploads(plan: Plan, actions: Mapping[str, Sequence[Action]]) -> dict[str, list[Action]]:

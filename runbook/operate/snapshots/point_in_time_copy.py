@@ -15,18 +15,18 @@ from typing import TextIO
 
 from runbook.base import scratch
 from runbook.base.text import utc
+from runbook.engine.runs.directory import state_dir
+from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.note_texts import BUILT_EARLIER
-from runbook.model.plan import Plan, RestorePlan
-from runbook.model.recovery_report import RecoveryReport
-from runbook.model.recovery_url import FRESHEST
-from runbook.model.run_status import RunStatus
-from runbook.model.states import FINISHED
-from runbook.model.step import Effect
-from runbook.runs.directory import state_dir
-from runbook.runs.run_history import RunHistory
-from runbook.stores.copying import shared_copy
-from runbook.view.progress import waiting
+from runbook.operate.view.progress import waiting
+from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.recovery_report import RecoveryReport
+from runbook.plan.recovery_url import FRESHEST
+from runbook.plan.run_status import RunStatus
+from runbook.plan.states import FINISHED
+from runbook.plan.step import Effect
+from runbook.snapshots.members.recovery.note_texts import BUILT_EARLIER
+from runbook.snapshots.stores.copying import shared_copy
 
 
 def keep_snapshot(plan: RestorePlan, stream: TextIO) -> None:

@@ -10,13 +10,13 @@ from typing import Any
 from runbook.base.age_keys import IDENTITY_VARIABLE, read_identities
 from runbook.base.errors import NextStep
 from runbook.base.pasting import format_command
-from runbook.model.plan import Snapshot
 from runbook.operate.snapshots.unavailable import (
     SnapshotUnavailable,
     required_store_location,
     translating_store_errors,
 )
-from runbook.sources.selection import SelectedSnapshot
+from runbook.plan.plan import Snapshot
+from runbook.snapshots.sources.selection import SelectedSnapshot
 
 
 @dataclass(frozen=True)

@@ -12,22 +12,22 @@ from typing import TextIO
 from runbook.base import scratch
 from runbook.base.errors import Refused, UsageError
 from runbook.base.redaction.typed import mask_input
-from runbook.comparison.changes import VERBS
-from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt, parse_keys
+from runbook.control_plane.supervisors.kubeadm.needs import encryption_file
+from runbook.engine.runs.directory import state_dir
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceError
-from runbook.members.recovery.disks import HostDisk
-from runbook.model.plan import Plan, RestorePlan, Snapshot, StoreLocation
-from runbook.model.recovery_url import FRESHEST
-from runbook.model.step import RunInputs, Target
 from runbook.operate.snapshots import snapshot_supply
-from runbook.planfile.backup import signature_as_plan_values
-from runbook.planfile.builder import build_plan_snapshot
-from runbook.planfile.locations import check_snapshot_url
-from runbook.runs.directory import state_dir
-from runbook.sources.opening.flaws import Use
-from runbook.sources.opening.opener import open_snapshot
-from runbook.supervisors.kubeadm.needs import encryption_file
+from runbook.plan.file.backup import signature_as_plan_values
+from runbook.plan.file.builder import build_plan_snapshot
+from runbook.plan.file.locations import check_snapshot_url
+from runbook.plan.plan import Plan, RestorePlan, Snapshot, StoreLocation
+from runbook.plan.recovery_url import FRESHEST
+from runbook.plan.step import RunInputs, Target
+from runbook.snapshots.comparison.changes import VERBS
+from runbook.snapshots.etcd_files.objects.encryption import EncryptionKey, decrypt, parse_keys
+from runbook.snapshots.members.recovery.disks import HostDisk
+from runbook.snapshots.sources.opening.flaws import Use
+from runbook.snapshots.sources.opening.opener import open_snapshot
 
 
 @dataclass(frozen=True)

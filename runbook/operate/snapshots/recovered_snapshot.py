@@ -11,19 +11,19 @@ from typing import IO
 from runbook.base import scratch
 from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused
+from runbook.control_plane.supervisors.encryption_keys import find_encryption_keys
+from runbook.engine.runs import directory as runs
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceError
-from runbook.members.followed.restoring import StoredLog
-from runbook.members.recovery import kept_history, sources
-from runbook.members.recovery.disks import CopiedDisk, HostDisk, open_host_disks
-from runbook.members.salvage.build import salvage
-from runbook.model.plan import Recovery, RestorePlan, Snapshot
-from runbook.model.recovery_report import RecoveryReport
-from runbook.model.step import RunInputs, Target
-from runbook.runs import directory as runs
-from runbook.sources.opening.flaws import Flawed, Use
-from runbook.sources.opening.opener import open_snapshot
-from runbook.supervisors.encryption_keys import find_encryption_keys
+from runbook.plan.plan import Recovery, RestorePlan, Snapshot
+from runbook.plan.recovery_report import RecoveryReport
+from runbook.plan.step import RunInputs, Target
+from runbook.snapshots.members.followed.restoring import StoredLog
+from runbook.snapshots.members.recovery import kept_history, sources
+from runbook.snapshots.members.recovery.disks import CopiedDisk, HostDisk, open_host_disks
+from runbook.snapshots.members.salvage.build import salvage
+from runbook.snapshots.sources.opening.flaws import Flawed, Use
+from runbook.snapshots.sources.opening.opener import open_snapshot
 
 
 def build_snapshot(

@@ -7,11 +7,11 @@ from typing import IO
 
 from runbook.base import scratch
 from runbook.base.errors import RunbookError
-from runbook.members.recovery.disks import HostDisk
-from runbook.model.step import Target
-from runbook.sources.opening import held_copy
-from runbook.sources.opening.flaws import Use
-from runbook.sources.opening.opener import open_snapshot
+from runbook.plan.step import Target
+from runbook.snapshots.members.recovery.disks import HostDisk
+from runbook.snapshots.sources.opening import held_copy
+from runbook.snapshots.sources.opening.flaws import Use
+from runbook.snapshots.sources.opening.opener import open_snapshot
 
 
 def open_run_snapshot(target: Target, disk: HostDisk, stack: contextlib.ExitStack) -> IO[bytes]:

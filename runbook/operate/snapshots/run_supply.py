@@ -12,25 +12,25 @@ from dataclasses import replace
 from typing import TextIO
 
 from runbook.base.errors import Halted, NextStep, RepeatCommand
-from runbook.guidance import next_steps
+from runbook.engine.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
 from runbook.hosts.connecting import find_missing_login_files, host_connector
-from runbook.model.plan import Plan, RestorePlan
-from runbook.model.recovery_report import RecoveryReport
-from runbook.model.run_status import ROLLBACK_STATUSES
-from runbook.model.states import FINISHED
-from runbook.model.step import Effect, RunInputs, Step
-from runbook.model.transport import READ_ONLY_CLAIM
+from runbook.operate.advice import next_steps
 from runbook.operate.snapshots import approved_data, changed_source, point_in_time_copy, recovered_snapshot
 from runbook.operate.snapshots.snapshot_supply import fetch_snapshot
 from runbook.operate.snapshots.unavailable import (
     SnapshotUnavailable,
     translating_recovery_errors,
 )
-from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
-from runbook.sources.opening.flaws import Use
-from runbook.sources.opening.opener import open_snapshot
-from runbook.stores.copying import shared_copy
-from runbook.view.progress import waiting
+from runbook.operate.view.progress import waiting
+from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.recovery_report import RecoveryReport
+from runbook.plan.run_status import ROLLBACK_STATUSES
+from runbook.plan.states import FINISHED
+from runbook.plan.step import Effect, RunInputs, Step
+from runbook.plan.transport import READ_ONLY_CLAIM
+from runbook.snapshots.sources.opening.flaws import Use
+from runbook.snapshots.sources.opening.opener import open_snapshot
+from runbook.snapshots.stores.copying import shared_copy
 
 
 class SnapshotSupply:

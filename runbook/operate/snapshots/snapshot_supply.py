@@ -16,18 +16,10 @@ from runbook.base.errors import NotFound, Refused
 from runbook.base.packing import READABLE_FORMATS
 from runbook.base.references import references
 from runbook.base.shell import Script
-from runbook.etcd_files.format import file_kind
+from runbook.control_plane.supervisors.kubeadm import new_manifests
+from runbook.control_plane.supervisors.kubeadm.stored_bundle import find_first_that_fits, read_for_new_machines
 from runbook.hosts.commands import read_only_script
 from runbook.hosts.connecting import find_missing_login_files, host_connector
-from runbook.members.followed import restoring
-from runbook.members.recovery.early_copy import COMPACTION_REFUSALS
-from runbook.model.bundle import Bundle
-from runbook.model.chosen_source import BACKUPS_CLUSTER, NEWER_DISK, list_choice_checks
-from runbook.model.plan import ChoiceWarning, Plan, Recovery, RestorePlan, Snapshot, SourceProblem
-from runbook.model.recovery_url import suggest_store_url
-from runbook.model.snapshot_url import parse_reference
-from runbook.model.step import RunInputs
-from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.operate.snapshots import point_in_time_copy
 from runbook.operate.snapshots.private_keys import load_keys_if_encrypted, load_private_keys
 from runbook.operate.snapshots.store_selection import (
@@ -49,20 +41,28 @@ from runbook.operate.snapshots.unavailable import (
     translating_recovery_errors,
     translating_store_errors,
 )
-from runbook.planfile.sources import route_node_file_through_store
-from runbook.sources.copies import in_store
-from runbook.sources.download import backup_of
-from runbook.sources.opening.flaws import Use
-from runbook.sources.opening.opener import Download, open_snapshot
-from runbook.sources.opening.stored import DownloadProgress
-from runbook.sources.selection import SelectedSnapshot
-from runbook.stores import bundles
-from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.copying import shared_copy
-from runbook.stores.sealing import Unsealable
-from runbook.supervisors.kubeadm import new_manifests
-from runbook.supervisors.kubeadm.stored_bundle import find_first_that_fits, read_for_new_machines
-from runbook.view.progress import waiting
+from runbook.operate.view.progress import waiting
+from runbook.plan.bundle import Bundle
+from runbook.plan.chosen_source import BACKUPS_CLUSTER, NEWER_DISK, list_choice_checks
+from runbook.plan.file.sources import route_node_file_through_store
+from runbook.plan.plan import ChoiceWarning, Plan, Recovery, RestorePlan, Snapshot, SourceProblem
+from runbook.plan.recovery_url import suggest_store_url
+from runbook.plan.snapshot_url import parse_reference
+from runbook.plan.step import RunInputs
+from runbook.plan.transport import READ_ONLY_CLAIM
+from runbook.snapshots.etcd_files.format import file_kind
+from runbook.snapshots.members.followed import restoring
+from runbook.snapshots.members.recovery.early_copy import COMPACTION_REFUSALS
+from runbook.snapshots.sources.copies import in_store
+from runbook.snapshots.sources.download import backup_of
+from runbook.snapshots.sources.opening.flaws import Use
+from runbook.snapshots.sources.opening.opener import Download, open_snapshot
+from runbook.snapshots.sources.opening.stored import DownloadProgress
+from runbook.snapshots.sources.selection import SelectedSnapshot
+from runbook.snapshots.stores import bundles
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.snapshots.stores.copying import shared_copy
+from runbook.snapshots.stores.sealing import Unsealable
 lazy from runbook.operate.snapshots import recovered_snapshot
 
 _FILE_KIND_SCRIPT = Script(

@@ -10,10 +10,6 @@ from typing import Any, TextIO
 
 from runbook.base.text import size, utc
 from runbook.hosts.connecting import find_missing_login_files
-from runbook.members import choice_warnings
-from runbook.members.followed import as_copies, restoring
-from runbook.model.plan import ChoiceWarning, Plan, RestorePlan, Snapshot
-from runbook.model.snapshot_url import SnapshotReference, parse_reference
 from runbook.operate.snapshots.private_keys import load_keys_if_encrypted
 from runbook.operate.snapshots.unavailable import (
     SnapshotUnavailable,
@@ -22,14 +18,18 @@ from runbook.operate.snapshots.unavailable import (
     required_store_location,
     translating_store_errors,
 )
-from runbook.sources.copies import late_arrivals
-from runbook.sources.foreign.belonging import WantedCluster
-from runbook.sources.selection import SelectedSnapshot, describe_age, find
-from runbook.stores.base import Store
-from runbook.stores.copying import shared_copy
-from runbook.stores.registry import open_store
-from runbook.stores.sidecar import Sidecar
-from runbook.view.progress import waiting
+from runbook.operate.view.progress import waiting
+from runbook.plan.plan import ChoiceWarning, Plan, RestorePlan, Snapshot
+from runbook.plan.snapshot_url import SnapshotReference, parse_reference
+from runbook.snapshots.members import choice_warnings
+from runbook.snapshots.members.followed import as_copies, restoring
+from runbook.snapshots.sources.copies import late_arrivals
+from runbook.snapshots.sources.foreign.belonging import WantedCluster
+from runbook.snapshots.sources.selection import SelectedSnapshot, describe_age, find
+from runbook.snapshots.stores.base import Store
+from runbook.snapshots.stores.copying import shared_copy
+from runbook.snapshots.stores.registry import open_store
+from runbook.snapshots.stores.sidecar import Sidecar
 
 
 def select_snapshot(plan: Plan, stream: TextIO) -> Plan:

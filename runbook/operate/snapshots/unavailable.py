@@ -9,20 +9,20 @@ from runbook.base.age_keys import IDENTITY_VARIABLE, NoKey
 from runbook.base.errors import NextStep, Refused, RepeatCommand, Unavailable
 from runbook.base.pasting import format_word
 from runbook.base.references import references
-from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.file_kind import DECRYPTED_NAME
 from runbook.hosts.upload import SourceError
-from runbook.model.chosen_source import keeping_checks, list_choice_checks
-from runbook.model.plan import RestorePlan, Snapshot, StoreLocation
-from runbook.model.snapshot_url import store_command
-from runbook.sources.copies.given_up import AllGivenUp
-from runbook.sources.copies.newer_unread import NewerBackupUnread
-from runbook.sources.opening import flaws
-from runbook.sources.opening.flaws import Flawed
-from runbook.sources.selection import MaybeNewerUnreadable, NoneFits
-from runbook.sources.signatures import Unsigned
-from runbook.stores.base import StoreTrouble
-from runbook.stores.sealing import Unsealable
+from runbook.plan.chosen_source import keeping_checks, list_choice_checks
+from runbook.plan.plan import RestorePlan, Snapshot, StoreLocation
+from runbook.plan.snapshot_url import store_command
+from runbook.snapshots.etcd_files.format.bolt import NotBolt
+from runbook.snapshots.etcd_files.format.file_kind import DECRYPTED_NAME
+from runbook.snapshots.sources.copies.given_up import AllGivenUp
+from runbook.snapshots.sources.copies.newer_unread import NewerBackupUnread
+from runbook.snapshots.sources.opening import flaws
+from runbook.snapshots.sources.opening.flaws import Flawed
+from runbook.snapshots.sources.selection import MaybeNewerUnreadable, NoneFits
+from runbook.snapshots.sources.signatures import Unsigned
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.sealing import Unsealable
 
 type _Undecided = NewerBackupUnread | MaybeNewerUnreadable | Unsigned | AllGivenUp
 

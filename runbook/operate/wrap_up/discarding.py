@@ -13,17 +13,17 @@ from runbook.base.errors import Halted, RepeatCommand
 from runbook.base.plain_data import to_plain
 from runbook.base.text import group_hosts_by_message, listed, visible
 from runbook.base.untrusted import ParseError
-from runbook.cluster import kept_data
-from runbook.model.events import Event
-from runbook.model.host_lock import plan_name_in
-from runbook.model.kept_files import KeptDirectory
-from runbook.model.plan import Plan
-from runbook.model.states import describe_command_failure
-from runbook.model.step import Action, Result
-from runbook.model.transport import Hosts
+from runbook.hosts.programs import kept_data
 from runbook.operate.adopt import meant_run, plan_runs
+from runbook.operate.replay import replay
 from runbook.operate.selection import run_selection
-from runbook.procedures.replay import replay
+from runbook.plan.events import Event
+from runbook.plan.host_lock import plan_name_in
+from runbook.plan.kept_files import KeptDirectory
+from runbook.plan.plan import Plan
+from runbook.plan.states import describe_command_failure
+from runbook.plan.step import Action, Result
+from runbook.plan.transport import Hosts
 
 QUESTION = "Remove these files, although they may be the only copy? This cannot be undone."
 

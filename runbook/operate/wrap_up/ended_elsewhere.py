@@ -6,16 +6,16 @@ import contextlib
 
 from runbook.base.errors import RunbookError
 from runbook.engine.probing import ask_once
+from runbook.engine.runs.directory import Run
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.connecting import find_missing_login_files, host_connector
-from runbook.model.events import Event
-from runbook.model.states import answers_other_than_yes
-from runbook.model.step import Target
-from runbook.model.transport import READ_ONLY_CLAIM
-from runbook.procedures.registry import procedure_of_run
-from runbook.runs.approved_plan import load_plan_and_inputs
-from runbook.runs.directory import Run
-from runbook.runs.journal import Journal
-from runbook.runs.run_history import RunHistory
+from runbook.operate.approved_plan import load_plan_and_inputs
+from runbook.operate.registry import procedure_of_run
+from runbook.plan.events import Event
+from runbook.plan.states import answers_other_than_yes
+from runbook.plan.step import Target
+from runbook.plan.transport import READ_ONLY_CLAIM
 
 
 def close_if_ended_elsewhere(run: Run, journal: Journal, history: RunHistory) -> bool:

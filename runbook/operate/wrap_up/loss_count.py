@@ -18,9 +18,19 @@ from runbook.base.debug_log import logger
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
 from runbook.base.text import duration, listed
-from runbook.comparison.changes import Changes
-from runbook.comparison.count import COMPARED_HOSTS, LOSS_LIST_NAME, SALVAGED, WITH_SERVED, name_loss_list
-from runbook.comparison.summary import (
+from runbook.engine.run_handle import RunHandle
+from runbook.engine.runs.run_history import RunHistory
+from runbook.hosts.upload import SourceError
+from runbook.operate.journalled_stakes import accepted_stakes
+from runbook.operate.snapshots.run_snapshot import open_run_snapshot
+from runbook.plan import data_directories
+from runbook.plan.events import Event
+from runbook.plan.hidden_directories import HiddenDirectory
+from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.step import Target
+from runbook.snapshots.comparison.changes import Changes
+from runbook.snapshots.comparison.count import COMPARED_HOSTS, LOSS_LIST_NAME, SALVAGED, WITH_SERVED, name_loss_list
+from runbook.snapshots.comparison.summary import (
     count_and_name,
     describe_by_kind,
     first_names,
@@ -28,20 +38,10 @@ from runbook.comparison.summary import (
     select_counts,
     summarize,
 )
-from runbook.engine.run_handle import RunHandle
-from runbook.hosts.upload import SourceError
-from runbook.members.recovery import at_the_stop
-from runbook.members.recovery.disks import HostDisk
-from runbook.members.salvage import notes
-from runbook.model import data_directories
-from runbook.model.events import Event
-from runbook.model.hidden_directories import HiddenDirectory
-from runbook.model.plan import Plan, RestorePlan
-from runbook.model.step import Target
-from runbook.operate.snapshots.run_snapshot import open_run_snapshot
-from runbook.runs.journalled_stakes import accepted_stakes
-from runbook.runs.run_history import RunHistory
-from runbook.stores.copying import progress
+from runbook.snapshots.members.recovery import at_the_stop
+from runbook.snapshots.members.recovery.disks import HostDisk
+from runbook.snapshots.members.salvage import notes
+from runbook.snapshots.stores.copying import progress
 
 
 class _MemberDisk(NamedTuple):

@@ -8,22 +8,22 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from runbook.comparison.amount import Counted, objects_found
-from runbook.comparison.count import LossCount
-from runbook.guidance.run_commands import listing_command
-from runbook.model import check_ids
-from runbook.model.generation import generation_tag
-from runbook.model.hidden_directories import HiddenDirectory, repair_tag
-from runbook.model.kept_files import MANIFESTS_ENDING, Evidence, KeepReason, Verdict
-from runbook.model.observations import LossFigures
-from runbook.model.repair_order import nodes_discarding_writes
-from runbook.model.run_status import ROLLBACK_STATUSES
-from runbook.model.stakes import Loss, ServiceLevel, Stakes
-from runbook.model.states import FINISHED, NOT_BEGUN, StepState
-from runbook.model.step import Effect
-from runbook.runs import journalled_stakes
-from runbook.runs.before_the_run import hosts_with_other_data, voters_before_repair
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate import journalled_stakes
+from runbook.operate.advice.run_commands import listing_command
+from runbook.operate.before_the_run import hosts_with_other_data, voters_before_repair
+from runbook.plan import check_ids
+from runbook.plan.generation import generation_tag
+from runbook.plan.hidden_directories import HiddenDirectory, repair_tag
+from runbook.plan.kept_files import MANIFESTS_ENDING, Evidence, KeepReason, Verdict
+from runbook.plan.observations import LossFigures
+from runbook.plan.repair_order import nodes_discarding_writes
+from runbook.plan.run_status import ROLLBACK_STATUSES
+from runbook.plan.stakes import Loss, ServiceLevel, Stakes
+from runbook.plan.states import FINISHED, NOT_BEGUN, StepState
+from runbook.plan.step import Effect
+from runbook.snapshots.comparison.amount import Counted, objects_found
+from runbook.snapshots.comparison.count import LossCount
 
 
 def judge_directories(history: RunHistory) -> list[Verdict]:

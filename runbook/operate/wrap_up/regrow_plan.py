@@ -8,20 +8,20 @@ from typing import Any
 
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
-from runbook.checks.preflight.unlisted_members import MAKES_A_COPY
-from runbook.checks.verify.workloads import OUTSIDE_PLAN_KEY
-from runbook.model.plan import Paths, Plan, default_peer_url
-from runbook.model.plan_keys import values_by_key
-from runbook.model.repairs import Add
-from runbook.planfile import load as planfile
-from runbook.planfile.destinations import parse_for_editing
-from runbook.planfile.schema import REPAIR, path_of
-from runbook.planfile.sources import absolute_local_path
-from runbook.planfile.writer import MODELINE, Commented, format_document
-from runbook.planfile.yaml_tree import Scalar, text_at
-from runbook.runs.directory import Run
-from runbook.runs.run_history import RunHistory
-from runbook.view.report import aftercare
+from runbook.engine.runs.directory import Run
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.view.report import aftercare
+from runbook.plan.file import load as planfile
+from runbook.plan.file.destinations import parse_for_editing
+from runbook.plan.file.schema import REPAIR, path_of
+from runbook.plan.file.sources import absolute_local_path
+from runbook.plan.file.writer import MODELINE, Commented, format_document
+from runbook.plan.file.yaml_tree import Scalar, text_at
+from runbook.plan.plan import Paths, Plan, default_peer_url
+from runbook.plan.plan_keys import values_by_key
+from runbook.plan.repairs import Add
+from runbook.restore.checks.preflight.unlisted_members import MAKES_A_COPY
+from runbook.restore.checks.verify.workloads import OUTSIDE_PLAN_KEY
 
 INHERITED_KEYS = ("ssh", "tools", "paths", "timeouts")
 LOCAL_PATH_KEYS = ("identityFile", "knownHostsFile", "upload")

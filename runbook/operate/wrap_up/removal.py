@@ -11,24 +11,24 @@ from runbook.base.errors import Halted, NextStep
 from runbook.base.pasting import comment
 from runbook.base.plain_data import to_plain
 from runbook.base.text import group_hosts_by_message, listed, printable
+from runbook.control_plane.supervisors.registry import supervisor
 from runbook.engine.probing import ask_once, ask_until
 from runbook.engine.run_handle import RunHandle
-from runbook.guidance import next_steps, run_commands
-from runbook.model.events import Event
-from runbook.model.kept_files import REMOVE_EVERYTHING, KeepReason, KeptPath, Verdict
-from runbook.model.plan import Node
-from runbook.model.run_status import RunStatus
-from runbook.model.states import NOT_BEGUN, HostAnswer, ProbeVerdict, describe_command_failure, describe_objections
-from runbook.model.step import Action, Command, Effect, Result, Scope, Target
-from runbook.model.transport import CLAIM_NOT_RECORDED
-from runbook.model.trouble import HostFailureCause
+from runbook.engine.runs.entries import HostCommand
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.advice import next_steps, run_commands
+from runbook.operate.before_the_run import had_no_data
 from runbook.operate.nodes import changed_manifests, workers
 from runbook.operate.wrap_up import only_copies
 from runbook.operate.wrap_up.replaced_run import find_successor
-from runbook.runs.before_the_run import had_no_data
-from runbook.runs.entries import HostCommand
-from runbook.runs.run_history import RunHistory
-from runbook.supervisors.registry import supervisor
+from runbook.plan.events import Event
+from runbook.plan.kept_files import REMOVE_EVERYTHING, KeepReason, KeptPath, Verdict
+from runbook.plan.plan import Node
+from runbook.plan.run_status import RunStatus
+from runbook.plan.states import NOT_BEGUN, HostAnswer, ProbeVerdict, describe_command_failure, describe_objections
+from runbook.plan.step import Action, Command, Effect, Result, Scope, Target
+from runbook.plan.transport import CLAIM_NOT_RECORDED
+from runbook.plan.trouble import HostFailureCause
 
 
 def remove_run_files(active_run: RunHandle, *, accept: bool = False, discard_kept: bool = False) -> None:

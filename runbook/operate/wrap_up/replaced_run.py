@@ -8,16 +8,16 @@ from dataclasses import replace
 
 from runbook.base.errors import Refused
 from runbook.engine.probing import ask_once
-from runbook.guidance import next_steps
+from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.connecting import find_missing_login_files, host_connector
-from runbook.model.plan import Plan
-from runbook.model.reason import NO_ANSWER_IN_TIME
-from runbook.model.states import ProbeVerdict, answers_other_than_yes, answers_with, describe_objections
-from runbook.model.step import RunInputs, Target
-from runbook.model.transport import READ_ONLY_CLAIM, Hosts
+from runbook.operate.advice import next_steps
+from runbook.operate.registry import procedure_of_run
 from runbook.operate.selection.plan_handle import start_time_in
-from runbook.procedures.registry import procedure_of_run
-from runbook.runs.run_history import RunHistory
+from runbook.plan.plan import Plan
+from runbook.plan.reason import NO_ANSWER_IN_TIME
+from runbook.plan.states import ProbeVerdict, answers_other_than_yes, answers_with, describe_objections
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.transport import READ_ONLY_CLAIM, Hosts
 
 
 def find_successor(hosts: Hosts, plan: Plan, inputs: RunInputs, history: RunHistory) -> str:

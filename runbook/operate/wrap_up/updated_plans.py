@@ -3,9 +3,9 @@
 import contextlib
 
 from runbook.base.files import replace_file
-from runbook.guidance.outdated_plans import find_team_plans
-from runbook.model.plan import Plan
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.advice.outdated_plans import find_team_plans
+from runbook.plan.plan import Plan
 
 
 def write_updated_copies(history: RunHistory, plan: Plan) -> None:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from runbook.model.repairs import NOSPACE, ClearAlarm
-from runbook.survey.cause import Cure, Need
-from runbook.survey.facts.etcd import MemberDataState
+from runbook.control_plane.facts.cause import Cure, Need
+from runbook.control_plane.facts.records.etcd import MemberDataState
+from runbook.plan.repairs import NOSPACE, ClearAlarm
 from runbook.triage.situation import Situation
 from runbook.triage.way import NO_LOGIN, Rank, Way, WayRule, Work
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from runbook.model.repairs import Fence
-from runbook.model.services import ETCD
-from runbook.survey.cause import Cure, Need
-from runbook.survey.facts.etcd import MemberDataState, MemberFacts, list_names
+from runbook.control_plane.facts.cause import Cure, Need
+from runbook.control_plane.facts.records.etcd import MemberDataState, MemberFacts, list_names
+from runbook.plan.repairs import Fence
+from runbook.plan.services import ETCD
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule, Work
 

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from runbook.base.errors import NextStep
-from runbook.model.repair import Repair
-from runbook.model.repairs import Restart
-from runbook.model.services import COMPONENTS
-from runbook.survey.cause import Cure, Layer, Need, Problem
-from runbook.survey.facts.etcd import ClusterFacts
-from runbook.survey.facts.snapshot import UnreadSource
+from runbook.control_plane.facts.cause import Cure, Layer, Need, Problem
+from runbook.control_plane.facts.records.etcd import ClusterFacts
+from runbook.control_plane.facts.records.snapshot import UnreadSource
+from runbook.plan.repair import Repair
+from runbook.plan.repairs import Restart
+from runbook.plan.services import COMPONENTS
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule, by_hand, join_evidence, make_repair
 from runbook.triage.ways.nothing import describe_blind_spot

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from runbook.survey.analyzing import ANALYZER_FAILED
-from runbook.survey.cause import Cure
-from runbook.survey.collectors.api import API
-from runbook.survey.collectors.member import MEMBER
-from runbook.survey.collectors.nodes import NODES
-from runbook.survey.collectors.routes import ROUTES
-from runbook.survey.collectors.writes import WRITES
-from runbook.survey.facts import NotChecked
-from runbook.survey.members import is_status_unknown
+from runbook.control_plane.facts.analyzing import ANALYZER_FAILED
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.collectors.api import API
+from runbook.control_plane.facts.collectors.member import MEMBER
+from runbook.control_plane.facts.collectors.nodes import NODES
+from runbook.control_plane.facts.collectors.routes import ROUTES
+from runbook.control_plane.facts.collectors.writes import WRITES
+from runbook.control_plane.facts.members import is_status_unknown
+from runbook.control_plane.facts.records import NotChecked
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule
 

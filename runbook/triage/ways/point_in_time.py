@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 from runbook.base.text import listed
-from runbook.model.recovery_url import with_option
-from runbook.survey.cause import Cure
-from runbook.survey.copies.deletions import describe_deletions, select_deletions_to_undo
-from runbook.survey.facts.etcd import ClusterFacts, NamespaceDeletion
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies.deletions import describe_deletions, select_deletions_to_undo
+from runbook.control_plane.facts.records.etcd import ClusterFacts, NamespaceDeletion
+from runbook.plan.recovery_url import with_option
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way
 from runbook.triage.ways.restoring import RestoreRule, describe_unverified_data, losses_after

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 from runbook.base.text import listed
-from runbook.cluster.identity import BY_KUBEADM
-from runbook.cluster.repair_files import describe_reset
-from runbook.model.repairs import Readdress, Renew
-from runbook.survey.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
-from runbook.survey.causes.certificates import BY_HAND, WRONG_NAMES
-from runbook.survey.causes.member import PEER_URL_OUTDATED
-from runbook.survey.facts.etcd import MemberFacts, list_names
-from runbook.survey.moved_hosts import OLD_ADDRESS_CAUSES, find_moved_hosts
+from runbook.control_plane.facts.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
+from runbook.control_plane.facts.causes.certificates import BY_HAND, WRONG_NAMES
+from runbook.control_plane.facts.causes.member import PEER_URL_OUTDATED
+from runbook.control_plane.facts.moved_hosts import OLD_ADDRESS_CAUSES, find_moved_hosts
+from runbook.control_plane.facts.records.etcd import MemberFacts, list_names
+from runbook.hosts.programs.identity import BY_KUBEADM
+from runbook.hosts.programs.repair_files import describe_reset
+from runbook.plan.repairs import Readdress, Renew
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule, Work, join_evidence
 from runbook.triage.ways.snapshot import FromSnapshot

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from runbook.model.repairs import Renew
-from runbook.survey.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
-from runbook.survey.causes.certificates import BY_HAND, KEY_LOST
-from runbook.survey.facts.etcd import COPIED, MemberDataState, MemberFacts
+from runbook.control_plane.facts.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
+from runbook.control_plane.facts.causes.certificates import BY_HAND, KEY_LOST
+from runbook.control_plane.facts.records.etcd import COPIED, MemberDataState, MemberFacts
+from runbook.plan.repairs import Renew
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule, Work, advise_against_old_data, advise_stopping_etcd, join_evidence
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.cluster.kubernetes import GOES_WITH_A_NODE, format_node_deletion
-from runbook.cluster.repair_files import describe_reset
-from runbook.model.repair import Repair
-from runbook.model.repairs import Add, Fence, Remove, Renew, Replace
-from runbook.survey.cause import NEEDS_TO_GET_NEW_DATA, NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
-from runbook.survey.copies.young_log import LACKS_WRITES
-from runbook.survey.facts.etcd import FORKED, ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.control_plane.facts.cause import NEEDS_TO_GET_NEW_DATA, NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
+from runbook.control_plane.facts.copies.young_log import LACKS_WRITES
+from runbook.control_plane.facts.records.etcd import FORKED, ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.hosts.programs.kubernetes import GOES_WITH_A_NODE, format_node_deletion
+from runbook.hosts.programs.repair_files import describe_reset
+from runbook.plan.repair import Repair
+from runbook.plan.repairs import Add, Fence, Remove, Renew, Replace
 from runbook.triage.situation import Situation
 from runbook.triage.way import (
     NO_LOGIN,

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from runbook.base.text import plural
-from runbook.model.repairs import Restart
-from runbook.model.services import API_AND_CONTROLLERS, ETCD
-from runbook.survey.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need, Problem
-from runbook.survey.causes.quorum import keeps_etcd_down
-from runbook.survey.facts.etcd import MemberFacts, list_names
-from runbook.survey.facts.kubelet import KUBELET, RUNTIME
+from runbook.control_plane.facts.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need, Problem
+from runbook.control_plane.facts.causes.quorum import keeps_etcd_down
+from runbook.control_plane.facts.records.etcd import MemberFacts, list_names
+from runbook.control_plane.facts.records.kubelet import KUBELET, RUNTIME
+from runbook.plan.repairs import Restart
+from runbook.plan.services import API_AND_CONTROLLERS, ETCD
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule, Work, join_evidence, make_repair
 

@@ -8,17 +8,17 @@ from dataclasses import replace
 
 from runbook.base.pasting import format_word
 from runbook.base.text import listed
-from runbook.guidance import measured_outage
-from runbook.members.recovery.moment import rfc3339
-from runbook.model.plan import NewerCopy
-from runbook.model.repairs import PrepareRestore
-from runbook.sources.copies.timing import Timing
-from runbook.stores.copying import progress
-from runbook.supervisors.systemd.unit import hold_path
-from runbook.survey.cause import NEEDS_TO_GET_NEW_DATA, NEEDS_TO_RUN_API, Cure, Problem
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
-from runbook.survey.facts.kubelet import KUBELET, RUNTIME
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.cause import NEEDS_TO_GET_NEW_DATA, NEEDS_TO_RUN_API, Cure, Problem
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.control_plane.facts.records.kubelet import KUBELET, RUNTIME
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.control_plane.supervisors.systemd.unit import hold_path
+from runbook.operate.advice import measured_outage
+from runbook.plan.plan import NewerCopy
+from runbook.plan.repairs import PrepareRestore
+from runbook.snapshots.members.recovery.moment import rfc3339
+from runbook.snapshots.sources.copies.timing import Timing
+from runbook.snapshots.stores.copying import progress
 from runbook.triage.situation import Situation
 from runbook.triage.way import (
     LostWrites,

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from runbook.base.text import duration, listed
-from runbook.cluster.tested_versions import parse_numbers
-from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, COMPONENTS, ETCD
-from runbook.survey.cause import Cure, Layer, Need, Problem
-from runbook.survey.causes import exits, services
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.services import FormerManifest, FormerManifestChoice
+from runbook.control_plane.facts.cause import Cure, Layer, Need, Problem
+from runbook.control_plane.facts.causes import exits, services
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.services import FormerManifest, FormerManifestChoice
+from runbook.hosts.programs.tested_versions import parse_numbers
+from runbook.plan.services import API_AND_CONTROLLERS, API_SERVER, COMPONENTS, ETCD
 from runbook.triage.situation import Situation
 from runbook.triage.way import ONLY_EDITS, Rank, Way, WayRule
 

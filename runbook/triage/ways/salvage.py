@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from runbook.model.recovery_url import with_option
-from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import MemberDataState
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records.etcd import MemberDataState
+from runbook.plan.recovery_url import with_option
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, join_evidence
 from runbook.triage.ways.restoring import RestoreRule, find_restore_blockers

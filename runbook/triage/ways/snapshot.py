@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from runbook.members.recovery.moment import rfc3339
-from runbook.survey import migrations
-from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, list_names
+from runbook.control_plane.facts import migrations
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState, list_names
+from runbook.snapshots.members.recovery.moment import rfc3339
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way
 from runbook.triage.ways.restoring import RestoreRule, losses_after

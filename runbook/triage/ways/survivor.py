@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from runbook.model.recovery_url import with_option
-from runbook.sources.copies.timing import Timing
-from runbook.survey.cause import Cure
-from runbook.survey.copies.young_log import LACKS_WRITES
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies.young_log import LACKS_WRITES
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState, MemberFacts, list_names
+from runbook.plan.recovery_url import with_option
+from runbook.snapshots.sources.copies.timing import Timing
 from runbook.triage.situation import Situation
 from runbook.triage.way import LostWrites, Rank, Way, join_evidence
 from runbook.triage.ways.restoring import (

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from runbook.base.text import listed
-from runbook.model.recovery_url import with_option
-from runbook.model.repairs import Undelete
-from runbook.planfile.repair import MAX_REPAIRS
-from runbook.survey.cause import Cure
-from runbook.survey.copies.deletions import describe_deletions, select_deletions_to_undo
-from runbook.survey.facts.etcd import ClusterFacts, NamespaceDeletion
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies.deletions import describe_deletions, select_deletions_to_undo
+from runbook.control_plane.facts.records.etcd import ClusterFacts, NamespaceDeletion
+from runbook.plan.file.repair import MAX_REPAIRS
+from runbook.plan.recovery_url import with_option
+from runbook.plan.repairs import Undelete
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayRule, Work
 from runbook.triage.ways.point_in_time import find_source_before

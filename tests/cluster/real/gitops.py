@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from runbook.runs.run_history import line_time
+from runbook.engine.runs.run_history import line_time
 from tests.cluster.real.api import Json, deployment
 from tests.cluster.real.judge import eventually
 from tests.cluster.real.tenants import definition

@@ -12,7 +12,7 @@ import yaml
 
 from runbook.lab import Lab
 from runbook.lab.layout import Host
-from runbook.model.services import API_AND_CONTROLLERS
+from runbook.plan.services import API_AND_CONTROLLERS
 from tests.cluster.real.building import Parts
 
 SSL = "/etc/ssl/etcd/ssl"

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.model.services import COMPONENTS
+from runbook.plan.services import COMPONENTS
 from tests.cluster.real import external_etcd, members, repairs, workloads
 from tests.cluster.real.api import namespace, unique
 from tests.cluster.real.judge import watches_end

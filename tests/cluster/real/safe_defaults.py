@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from runbook.etcd_files import usage
+from runbook.snapshots.etcd_files import usage
 from tests.cluster.real import members
 from tests.cluster.real.recoveries import assert_nothing_lost
 from tests.cluster.real.team import write_team_plan

@@ -7,7 +7,7 @@ import json
 import pytest
 import yaml
 
-from runbook.supervisors.systemd import unit
+from runbook.control_plane.supervisors.systemd import unit
 from tests.cluster.real import kubespray, layouts, members, repairs, schedules
 from tests.cluster.real.api import Api
 from tests.cluster.real.judge import eventually, servers_not_ready, watches_end
@@ -20,7 +20,7 @@ from tests.support.expiry import EXPIRE
 from tests.support.journal_commands import begins
 from tests.support.remedies import type_remedy
 from tests.support.units import DEBIAN
-from tests.unit.supervisors.unit_texts import CASES
+from tests.unit.control_plane.supervisors.unit_texts import CASES
 
 pytestmark = [pytest.mark.real, pytest.mark.etcd_units]
 EVENTS = "systemctl show -p InvocationID etcd-events"

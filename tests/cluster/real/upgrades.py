@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, COMPONENTS, ETCD
+from runbook.plan.services import API_AND_CONTROLLERS, API_SERVER, COMPONENTS, ETCD
 from tests.cluster.real import encryption
 from tests.cluster.real.api import secret
 from tests.cluster.real.building import etcd_image

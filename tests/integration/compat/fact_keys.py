@@ -3,7 +3,7 @@
 from dataclasses import fields, is_dataclass
 from typing import get_args, get_type_hints
 
-from runbook.survey import saved
+from runbook.control_plane.facts import saved
 
 
 def lines(kind, seen):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
-from runbook.runs.directory import Run
+from runbook.engine.runs.directory import Run
 from tests.support.driver.in_process import InProcessDriver
 
 

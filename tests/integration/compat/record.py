@@ -18,7 +18,7 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.guest import kernel
-from runbook.stores.copying import boot_key
+from runbook.snapshots.stores.copying import boot_key
 from tests.integration.compat import fact_keys, options
 from tests.integration.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop, make_a_bad_sync
 from tests.integration.compat.own_steps import with_pause_at

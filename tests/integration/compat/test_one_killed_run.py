@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.runs.directory import Run
+from runbook.engine.runs.directory import Run
 from tests.integration.compat.files import Laptop, host_copy
 from tests.integration.compat.record import SNAPSHOT
 from tests.integration.compat.release_driver import ReleaseDriver

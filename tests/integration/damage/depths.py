@@ -15,11 +15,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.cluster import identity
-from runbook.etcd_files.wal import log_end
-from runbook.survey.cause import Cure
-from runbook.survey.copies import member_data
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies import member_data
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState
+from runbook.hosts.programs import identity
+from runbook.snapshots.etcd_files.wal import log_end
 from runbook.triage import depth, disk_reading, membership
 from tests.integration.damage.cases import Case
 from tests.integration.damage.corpus import DATABASE

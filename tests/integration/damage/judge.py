@@ -13,10 +13,10 @@ from pathlib import Path
 from runbook.base.errors import Refused
 from runbook.drill import programs
 from runbook.drill.sandbox import sandbox
-from runbook.members.recovery import sources
-from runbook.members.recovery.disks import CopiedDisk
-from runbook.model.plan import Recovery
-from runbook.model.recovery_report import RecoveryReport
+from runbook.plan.plan import Recovery
+from runbook.plan.recovery_report import RecoveryReport
+from runbook.snapshots.members.recovery import sources
+from runbook.snapshots.members.recovery.disks import CopiedDisk
 from tests.integration.damage import formats
 from tests.integration.damage.cases import Case
 from tests.integration.damage.corpus import DATABASE, NEVER_ACKNOWLEDGED, Corpus, written

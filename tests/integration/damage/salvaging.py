@@ -11,10 +11,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base.errors import Refused
-from runbook.members.recovery.disks import CopiedDisk
-from runbook.members.salvage.build import salvage
-from runbook.model.plan import Recovery
-from runbook.model.recovery_report import RecoveryReport
+from runbook.plan.plan import Recovery
+from runbook.plan.recovery_report import RecoveryReport
+from runbook.snapshots.members.recovery.disks import CopiedDisk
+from runbook.snapshots.members.salvage.build import salvage
 from tests.integration.damage import judge as ordinary
 from tests.integration.damage.cases import Case
 from tests.integration.damage.corpus import NEVER_ACKNOWLEDGED, written

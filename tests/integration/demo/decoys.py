@@ -11,8 +11,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from runbook.demo import machine, programs
 from runbook.lab import toolchain
+from runbook.lab.demo import machine, programs
 from runbook.lab.guest import kernel
 
 LAYERS = Path("/dev/shm/layers")

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from runbook.demo import shell
-from runbook.demo.cluster import running_cluster
-from runbook.demo.desk import RUNBOOK
-from runbook.demo.story import KILLED_IN, PREFIX
+from runbook.lab.demo import shell
+from runbook.lab.demo.cluster import running_cluster
+from runbook.lab.demo.desk import RUNBOOK
+from runbook.lab.demo.story import KILLED_IN, PREFIX
 from tests.support.patience import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), pytest.mark.costly]

@@ -11,11 +11,11 @@ from pathlib import Path
 import paramiko
 import pytest
 
-from runbook.demo import machine
+from runbook.lab.demo import machine
 from runbook.lab.errors import MissingProgram
 from runbook.lab.guest import kernel
 from runbook.lab.programs import cache_dir
-from runbook.model.transport import HOST_LOCK_PATH
+from runbook.plan.transport import HOST_LOCK_PATH
 from tests.integration.demo import decoys
 from tests.support.targets import can_boot_labs
 

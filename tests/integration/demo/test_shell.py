@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.demo.desk import RUNBOOK
+from runbook.lab.demo.desk import RUNBOOK
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 TYPED = """

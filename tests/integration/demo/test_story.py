@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from runbook.demo import machine, programs
-from runbook.demo.desk import RUNBOOK
+from runbook.lab.demo import machine, programs
+from runbook.lab.demo.desk import RUNBOOK
 from runbook.lab.errors import MissingProgram
 
 

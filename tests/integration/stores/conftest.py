@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from runbook.lab.errors import MissingProgram
-from runbook.model.plan import StoreLocation
-from runbook.stores.base import Store
-from runbook.stores.buckets import ObjectStorage
-from runbook.stores.files import LocalStore
+from runbook.plan.plan import StoreLocation
+from runbook.snapshots.stores.base import Store
+from runbook.snapshots.stores.buckets import ObjectStorage
+from runbook.snapshots.stores.files import LocalStore
 from tests.integration.stores.servers import KINDS, Server, closed_port, isolate, running
 from tests.support.waits import set_waits
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from runbook.stores.base import NotThere, Store, StoreTrouble
+from runbook.snapshots.stores.base import NotThere, Store, StoreTrouble
 
 NAME = "prod-eu1-20260409t140000z-3f2a.db"
 

@@ -29,7 +29,7 @@ from urllib.parse import quote
 
 import pytest
 
-from runbook.model.plan import StoreLocation
+from runbook.plan.plan import StoreLocation
 from tests.integration.stores import building, signing
 
 BUCKET = "snapshots"

@@ -7,11 +7,11 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from runbook.backup import pruning
-from runbook.model.retention import RetentionCounts
-from runbook.stores import catalogue
-from runbook.stores.base import AlreadyThere
-from runbook.stores.buckets import PART_BYTES, ObjectStorage
-from runbook.stores.upload import SnapshotMetadata, upload_snapshot
+from runbook.plan.retention import RetentionCounts
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.base import AlreadyThere
+from runbook.snapshots.stores.buckets import PART_BYTES, ObjectStorage
+from runbook.snapshots.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.integration.stores.ceph import Ceph
 from tests.integration.stores.conftest import access
 from tests.integration.stores.kit import NAME, pieces, told

@@ -14,10 +14,10 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from runbook.model.snapshot_url import SnapshotReference
-from runbook.sources.opening import held_copy
-from runbook.sources.selection import find
-from runbook.stores.base import AlreadyThere, NotThere, Store, StoreTrouble
+from runbook.plan.snapshot_url import SnapshotReference
+from runbook.snapshots.sources.opening import held_copy
+from runbook.snapshots.sources.selection import find
+from runbook.snapshots.stores.base import AlreadyThere, NotThere, Store, StoreTrouble
 from tests.integration.stores.conftest import Site
 from tests.support import cluster_data
 from tests.support.cron_backups import at_revision

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from runbook.stores.upload import SnapshotMetadata, upload_snapshot
+from runbook.snapshots.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.integration.stores.conftest import Site
 from tests.support.drills import DATA, Drills
 from tests.support.store import REVISION

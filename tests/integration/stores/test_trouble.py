@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.model.plan import StoreLocation
-from runbook.stores.buckets import ObjectStorage
+from runbook.plan.plan import StoreLocation
+from runbook.snapshots.stores.buckets import ObjectStorage
 from tests.integration.stores.conftest import Site
 from tests.integration.stores.kit import NAME, everything, pieces, told
 from tests.integration.stores.servers import BUCKET, S3, Azure, closed_port

@@ -17,8 +17,8 @@ from typing import Any
 
 import pytest
 
-from runbook.stores.base import AlreadyThere, NotThere, StoreTrouble
-from runbook.stores.buckets import ObjectStorage
+from runbook.snapshots.stores.base import AlreadyThere, NotThere, StoreTrouble
+from runbook.snapshots.stores.buckets import ObjectStorage
 from tests.integration.stores.conftest import Site, access, case
 from tests.integration.stores.kit import NAME, pieces, told
 from tests.integration.stores.servers import KINDS, Server

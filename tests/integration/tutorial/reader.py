@@ -8,8 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from runbook.demo.shell import PROMPT
 from runbook.lab import Lab
+from runbook.lab.demo.shell import PROMPT
 from runbook.lab.handle import OPERATOR
 from tests.integration.tutorial import page, picture, scenes, wording
 from tests.integration.tutorial.shell import BASH, Shell

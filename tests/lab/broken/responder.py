@@ -12,8 +12,8 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from runbook.checks.repair.walk import API_IS_INTERRUPTED
-from runbook.survey.causes.data import RENAMED
+from runbook.control_plane.facts.causes.data import RENAMED
+from runbook.repair.checks.walk import API_IS_INTERRUPTED
 from runbook.triage.decision import RESTORES
 from tests.lab.broken.generator import Fault
 from tests.lab.broken.judge import Command, Loss

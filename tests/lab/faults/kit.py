@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
+from runbook.engine.runs.journal import Line
 from runbook.lab.health import is_port_open
-from runbook.runs.journal import Line
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
 from tests.support.patience import eventually

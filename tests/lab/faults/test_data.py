@@ -12,9 +12,9 @@ import pytest
 
 from runbook.engine.recent_answers import ANSWER_LIFETIME
 from runbook.lab.fill import connect_etcd
-from runbook.model.step import RunInputs, Target
-from runbook.planfile.load import load
-from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
+from runbook.plan.file.load import load
+from runbook.plan.step import RunInputs, Target
+from runbook.restore.actions.member_probes import probe_same_data_everywhere
 from tests.lab.faults.conftest import Fresh
 from tests.lab.faults.kit import Row
 from tests.lab.proofkit import HASHES, clause_of, objection

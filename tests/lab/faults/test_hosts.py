@@ -9,7 +9,7 @@ from itertools import takewhile
 
 import pytest
 
-from runbook.checks.preflight.members import ADD_MEMBER
+from runbook.restore.checks.preflight.members import ADD_MEMBER
 from tests.lab.faults.conftest import Fresh
 from tests.lab.faults.kit import Row
 from tests.lab.kit import mentions

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.runs.journal import Line
+from runbook.engine.runs.journal import Line
 from tests.lab.faults.kit import Row
 from tests.support.journal_commands import begins, ends, reaches
 from tests.support.patience import eventually

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.waits import WAITS
-from runbook.procedures.replay import replay
+from runbook.operate.replay import replay
 from tests.lab.faults.kit import Row
 from tests.lab.unread import Unread
 from tests.support.patience import scale_seconds

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from runbook.checks.preflight.members import ADD_MEMBER
+from runbook.restore.checks.preflight.members import ADD_MEMBER
 from tests.lab.faults.kit import Row
 from tests.lab.kit import mentions
 from tests.support.lab_pod_edits import Pod, edit, put

@@ -21,11 +21,11 @@ import pytest
 import runbook
 from runbook.base.files import replace_file
 from runbook.base.shell import load
-from runbook.cluster.repair_files import UNRENEW_SCRIPT
-from runbook.procedures.etcd.repair.scripts import BRING_BACK, REISSUE, RENEW
-from runbook.supervisors.kubeadm.scripts import MAKE_WAY
-from runbook.supervisors.static_pods.blank_host import ISSUE_FILES, UNISSUE
-from runbook.supervisors.systemd import scripts as systemd
+from runbook.control_plane.supervisors.kubeadm.scripts import MAKE_WAY
+from runbook.control_plane.supervisors.static_pods.blank_host import ISSUE_FILES, UNISSUE
+from runbook.control_plane.supervisors.systemd import scripts as systemd
+from runbook.hosts.programs.repair_files import UNRENEW_SCRIPT
+from runbook.repair.scripts import BRING_BACK, REISSUE, RENEW
 from tests.lab.faults.loop_disk import MKFS, LoopDisk, Loss, NotOurs, cut_power, with_own_mounts
 
 pytestmark = pytest.mark.long

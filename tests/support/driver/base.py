@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from runbook.runs.journal import Line, read
+from runbook.engine.runs.journal import Line, read
 from tests.support.driver.printed_commands import require_typable
 from tests.support.errors import next_steps
 from tests.support.events import check_events

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from runbook.hosts.upload import SourceError
-from runbook.model.step import Target
-from runbook.model.transport import Claim
-from runbook.stores.files import LocalStore
+from runbook.plan.step import Target
+from runbook.plan.transport import Claim
+from runbook.snapshots.stores.files import LocalStore
 from tests.support.discovered_hosts import Machine, Machines, cluster
 from tests.support.driver.base import TypedCommand
 from tests.support.driver.in_process import InProcessDriver

@@ -11,14 +11,14 @@ from typing import Any
 
 import pytest
 
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs, Target
-from runbook.model.transport import Claim, RunHosts
+from runbook.engine.runs.directory import Run, all_runs
 from runbook.operate.snapshots import approved_data
 from runbook.operate.wrap_up import only_copies
-from runbook.planfile import load as planfile
-from runbook.runs.directory import Run, all_runs
+from runbook.plan.file import load as planfile
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.transport import Claim, RunHosts
 from tests.support.driver.base import Driver, TypedCommand
 from tests.support.driver.in_process import invoke
 from tests.support.fake.hosts import FakeHosts, FaultInjector

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from runbook.runs.journal import Line
+from runbook.engine.runs.journal import Line
 from tests.support import launcher
 from tests.support.closing_terminal import window
 from tests.support.driver.base import Driver, TypedCommand, require_ending

@@ -7,9 +7,9 @@ import random
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
-from runbook.model.sequels import fill_upload
-from runbook.model.step import Action, Command, Result, Target, Upload
-from runbook.model.transport import HOST_LOCK_PATH, CommandRecorder, FileChunk
+from runbook.plan.sequels import fill_upload
+from runbook.plan.step import Action, Command, Result, Target, Upload
+from runbook.plan.transport import HOST_LOCK_PATH, CommandRecorder, FileChunk
 from tests.support.fake.machine import BOOT_ID
 from tests.support.fake.shell import Step
 from tests.support.fake.world import FakeHost, World

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 
-from runbook.model.plan import Paths
+from runbook.plan.plan import Paths
 
 KEPT = frozenset(
     {

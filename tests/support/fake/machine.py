@@ -14,15 +14,15 @@ import json
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from runbook.cluster import clients, key_listing, open_database, tools
-from runbook.etcd_files.wal.records import ADD_NODE
-from runbook.members import remote_database, remote_reader
-from runbook.model.plan import Node
-from runbook.model.services import COMPONENTS
-from runbook.procedures.etcd import scripts
-from runbook.procedures.own_steps import OWN_KUBECONFIG
-from runbook.supervisors.static_pods import scripts as pod_scripts
-from runbook.survey.discovering.setup import READ_LOCK_SCRIPT
+from runbook.control_plane.facts.discovering.setup import READ_LOCK_SCRIPT
+from runbook.control_plane.supervisors.static_pods import scripts as pod_scripts
+from runbook.hosts.programs import clients, key_listing, open_database, tools
+from runbook.plan.plan import Node
+from runbook.plan.services import COMPONENTS
+from runbook.restore import scripts
+from runbook.restore.own_steps import OWN_KUBECONFIG
+from runbook.snapshots.etcd_files.wal.records import ADD_NODE
+from runbook.snapshots.members import remote_database, remote_reader
 from tests.support.fake.files import TORN, Files, Program
 from tests.support.fake.shell import Shell, Step
 from tests.support.snapshot_file import keyspace

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from runbook.model.plan import Node
+from runbook.plan.plan import Node
 from tests.support.fake.machine import FakeHost
 from tests.support.fake.shell import Step
 

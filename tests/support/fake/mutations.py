@@ -11,17 +11,18 @@ from typing import Any
 from transitions import EventData
 
 from runbook.base.shell import Script
-from runbook.cluster import file_edits
+from runbook.control_plane.supervisors.static_pods import crictl
+from runbook.control_plane.supervisors.static_pods import scripts as pod_scripts
+from runbook.control_plane.supervisors.static_pods.supervisor import StaticPods
 from runbook.engine.lifecycle import StepRun
-from runbook.model.states import ProbeVerdict
-from runbook.model.step import Result
+from runbook.engine.runs.own_steps import OwnStepRecord
+from runbook.hosts.programs import file_edits
 from runbook.operate.consent import revival
-from runbook.procedures.etcd import data, scripts
-from runbook.procedures.etcd.steps.outage import StartEtcd, SwapData
-from runbook.runs.own_steps import OwnStepRecord
-from runbook.supervisors.static_pods import crictl
-from runbook.supervisors.static_pods import scripts as pod_scripts
-from runbook.supervisors.static_pods.supervisor import StaticPods
+from runbook.plan.states import ProbeVerdict
+from runbook.plan.step import Result
+from runbook.restore import scripts
+from runbook.restore.actions import data
+from runbook.restore.steps.outage import StartEtcd, SwapData
 from tests.support.fake.hosts import FakeHosts
 from tests.support.step_scripts import HOMES, all_scripts
 

@@ -10,11 +10,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from runbook.model.own_step import OwnStep, list_own_steps
-from runbook.model.plan import Plan, Worker
-from runbook.model.step import Command, Result
-from runbook.runs.journal import Line
-from runbook.runs.run_history import RunHistory
+from runbook.engine.runs.journal import Line
+from runbook.engine.runs.run_history import RunHistory
+from runbook.plan.own_step import OwnStep, list_own_steps
+from runbook.plan.plan import Plan, Worker
+from runbook.plan.step import Command, Result
 from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.shell import Step
 from tests.support.fake.world import FakeHost, World

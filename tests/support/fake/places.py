@@ -13,8 +13,8 @@ from types import FrameType
 from typing import NamedTuple
 
 from runbook.base.shell import Script
-from runbook.cluster import open_database
-from runbook.model.step import Action, Upload
+from runbook.hosts.programs import open_database
+from runbook.plan.step import Action, Upload
 from tests.support import seeds
 from tests.support.fake import own_steps, sweep
 from tests.support.fake.hosts import FaultInjector, Job

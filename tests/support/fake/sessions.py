@@ -11,28 +11,28 @@ from pathlib import Path
 from unittest import mock
 
 from runbook.base.errors import RunbookError
-from runbook.comparison.protection.transactions import PackedEdits
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
-from runbook.guidance import host_facts
-from runbook.guidance.engine_advice import EngineAdvice
-from runbook.model.edits import NO_EDITS, PROTECTS
-from runbook.model.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, GenerationOptions, generation_tag
-from runbook.model.hidden_directories import HiddenDirectory
-from runbook.model.kept_files import Evidence, KeepReason
-from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
-from runbook.model.services import API_AND_CONTROLLERS, ETCD
-from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.transport import HOST_LOCK_PATH
+from runbook.engine.runs.journal import FIRST_PREV, Journal, Line, now
+from runbook.engine.runs.replicas import HostCopies
+from runbook.operate.advice import host_facts
+from runbook.operate.advice.engine_advice import EngineAdvice
 from runbook.operate.nodes.absent_hosts import declare_absent
 from runbook.operate.operation import EtcdOperation, ResponderChoices
 from runbook.operate.own_steps.step_options import NO_OPTIONS
+from runbook.operate.registry import procedure_of_run
+from runbook.operate.replay import replay
 from runbook.operate.wrap_up import only_copies
-from runbook.procedures.etcd.procedure import PROCEDURE
-from runbook.procedures.registry import procedure_of_run
-from runbook.procedures.replay import replay
-from runbook.runs.journal import FIRST_PREV, Journal, Line, now
-from runbook.runs.replicas import HostCopies
+from runbook.plan.edits import NO_EDITS, PROTECTS
+from runbook.plan.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, GenerationOptions, generation_tag
+from runbook.plan.hidden_directories import HiddenDirectory
+from runbook.plan.kept_files import Evidence, KeepReason
+from runbook.plan.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
+from runbook.plan.services import API_AND_CONTROLLERS, ETCD
+from runbook.plan.step import Command, Result, RunInputs, Target
+from runbook.plan.transport import HOST_LOCK_PATH
+from runbook.restore.procedure import PROCEDURE
+from runbook.snapshots.comparison.protection.transactions import PackedEdits
 from tests.support.fake.hosts import EngineKilled, FakeHosts, FaultInjector
 from tests.support.fake.leftovers import created, leftovers
 from tests.support.fake.moving_host import MovingHost

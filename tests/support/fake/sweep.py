@@ -23,7 +23,7 @@ from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
 import runbook.operate.consent.checking
-from runbook.procedures.replay import replay
+from runbook.operate.replay import replay
 from tests.support import protection
 from tests.support.fake import own_steps
 from tests.support.fake.hosts import FaultInjector

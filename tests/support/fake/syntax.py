@@ -6,7 +6,7 @@ import functools
 import re
 from dataclasses import dataclass
 
-from runbook.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT
+from runbook.control_plane.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT
 
 TOKEN = re.compile(
     r"""(?P<space>[ \t]+|\\\n|#[^\n]*)|(?P<newline>\n)|(?P<op>&&|\|\||\||;;|;|2>&1|>&2)|(?P<redirect>2>|>|\d<)"""

@@ -7,8 +7,8 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from runbook.cluster import etcd
-from runbook.model.plan import Node, Plan
+from runbook.hosts.programs import etcd
+from runbook.plan.plan import Node, Plan
 from tests.support.fake.machine import ENTRIES, MANIFEST, OWNER, SNAPSHOT_REVISION, FakeHost
 from tests.support.fake.moving_host import MovingHost
 

@@ -15,12 +15,12 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.backup import pruning
-from runbook.members.followed import restoring
-from runbook.model.backup_plan import Backup, LogShipping
-from runbook.model.retention import RetentionCounts
-from runbook.stores import hold
-from runbook.stores.base import StoreTrouble
-from runbook.stores.sidecar import SUFFIX, Sidecar
+from runbook.plan.backup_plan import Backup, LogShipping
+from runbook.plan.retention import RetentionCounts
+from runbook.snapshots.members.followed import restoring
+from runbook.snapshots.stores import hold
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.sidecar import SUFFIX, Sidecar
 from tests.support.backup_plan import make_backup_plan
 from tests.support.memory_store import MemoryStore
 

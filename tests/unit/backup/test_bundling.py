@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.backup import bundling
-from runbook.model.step import Result, RunInputs, Target
-from runbook.stores import bundles
-from runbook.stores.files import LocalStore
-from runbook.supervisors.kubeadm import capture, control_plane, mounted_paths, needs
+from runbook.control_plane.supervisors.kubeadm import capture, control_plane, mounted_paths, needs
+from runbook.plan.step import Result, RunInputs, Target
+from runbook.snapshots.stores import bundles
+from runbook.snapshots.stores.files import LocalStore
 from tests.support.kubeadm_host import API, FLAGS, KEYS, MANIFESTS, TOP, KubeadmHost, pod
 from tests.support.repair_plans import plan
 from tests.support.store import IDENTITY, PUBLIC

@@ -17,7 +17,7 @@ from runbook.backup.capture import TAKE, TIDY
 from runbook.backup.etcd_tools import LocalTool
 from runbook.hosts import remote_script
 from runbook.hosts.framing import StreamSplitter
-from runbook.stores.copying import wire
+from runbook.snapshots.stores.copying import wire
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden
 

@@ -14,8 +14,8 @@ from runbook.backup.schedule.cronjob import plan_for_pod
 from runbook.backup.schedule.render import render
 from runbook.base.errors import UsageError
 from runbook.cli.snapshot.schedule import SHARED_CREDENTIALS_WARNING
-from runbook.model.backup_plan import Backup
-from runbook.planfile.load import load_backup, read_backup
+from runbook.plan.backup_plan import Backup
+from runbook.plan.file.load import load_backup, read_backup
 from tests.support.backup_plan import (
     IMAGES,
     NODES,

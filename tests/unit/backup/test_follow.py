@@ -20,15 +20,15 @@ from runbook.backup.follow import service
 from runbook.backup.pruning import Pruner
 from runbook.base.errors import Refused, RunbookError
 from runbook.base.text import rfc3339
-from runbook.checks.preflight.newest_data import SnapshotChoice
-from runbook.cluster.identity import Identity
-from runbook.members.followed import segment
-from runbook.model.plan_digest import plan_digest
+from runbook.hosts.programs.identity import Identity
 from runbook.operate.snapshots.recovered_snapshot import pin_source
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.operate.snapshots.store_selection import select_snapshot
-from runbook.stores.base import StoreTrouble
-from runbook.stores.files import LocalStore
+from runbook.plan.plan_digest import plan_digest
+from runbook.restore.checks.preflight.newest_data import SnapshotChoice
+from runbook.snapshots.members.followed import segment
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.files import LocalStore
 from tests.support import wal
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namespace_json
 from tests.support.drills import Drills

@@ -16,7 +16,7 @@ from runbook.backup.follow import service
 from runbook.backup.follow.follower import Follower
 from runbook.backup.follow.plan_file import WatchedPlanFile
 from runbook.base.errors import HostLocked, RunbookError, Unavailable
-from runbook.members.remote_reader import Unreadable
+from runbook.snapshots.members.remote_reader import Unreadable
 from tests.support.backup_plan import make_backup_plan
 from tests.support.fake.clock import FakeClock
 from tests.support.following import FollowedStore, LocalMember

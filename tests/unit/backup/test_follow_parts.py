@@ -11,10 +11,10 @@ import pytest
 from runbook.backup import pruning
 from runbook.backup.follow.member import MemberStatus
 from runbook.backup.follow.tail import Tail
-from runbook.model.recovery_url import parse_recovery
-from runbook.model.retention import RetentionCounts
-from runbook.stores import catalogue
-from runbook.stores.sidecar import segment_name
+from runbook.plan.recovery_url import parse_recovery
+from runbook.plan.retention import RetentionCounts
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.sidecar import segment_name
 from tests.support import wal
 from tests.support.backup_plan import make_backup_plan, units
 from tests.support.drills import Drills

@@ -13,10 +13,10 @@ from runbook.backup import restorable
 from runbook.backup.pruning import Pruner
 from runbook.base.errors import Refused
 from runbook.base.sshsig import load_key
-from runbook.cluster.identity import Identity
-from runbook.planfile.load import load_backup
-from runbook.sources.opening import held_copy
-from runbook.stores.registry import open_store
+from runbook.hosts.programs.identity import Identity
+from runbook.plan.file.load import load_backup
+from runbook.snapshots.sources.opening import held_copy
+from runbook.snapshots.stores.registry import open_store
 from tests.support.backup_plan import NODES
 from tests.support.driver.in_process import invoke
 from tests.support.shipped_logs import History

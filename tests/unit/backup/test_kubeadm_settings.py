@@ -4,8 +4,8 @@ import base64
 import json
 
 from runbook.backup import kubeadm_settings
-from runbook.model.bundle import Bundle
-from runbook.model.step import Result
+from runbook.plan.bundle import Bundle
+from runbook.plan.step import Result
 
 
 def stored(value):

@@ -13,12 +13,12 @@ import pytest
 from runbook.backup import save
 from runbook.backup.member_choice import choose
 from runbook.base.errors import Refused
-from runbook.checks.preflight import workspace
-from runbook.cluster import open_database
-from runbook.model.step import Result
-from runbook.model.transport import Hosts
-from runbook.stores import catalogue, hold
-from runbook.stores.files import LocalStore
+from runbook.hosts.programs import open_database
+from runbook.plan.step import Result
+from runbook.plan.transport import Hosts
+from runbook.restore.checks.preflight import workspace
+from runbook.snapshots.stores import catalogue, hold
+from runbook.snapshots.stores.files import LocalStore
 from tests.support.backup_members import Differing, WithoutPrograms
 from tests.support.backup_plan import make_backup_plan
 from tests.support.golden_errors import raises_golden

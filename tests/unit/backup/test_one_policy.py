@@ -17,11 +17,11 @@ from runbook.backup.follow import service
 from runbook.backup.follow.plan_file import PlanChanged, WatchedPlanFile
 from runbook.base.errors import Refused
 from runbook.base.sshsig import load_key
-from runbook.model.backup_plan import Schedule
-from runbook.model.step import Result
-from runbook.stores import hold
-from runbook.stores.base import FULL, StoreTrouble
-from runbook.stores.sidecar import SUFFIX, is_name, with_signature
+from runbook.plan.backup_plan import Schedule
+from runbook.plan.step import Result
+from runbook.snapshots.stores import hold
+from runbook.snapshots.stores.base import FULL, StoreTrouble
+from runbook.snapshots.stores.sidecar import SUFFIX, is_name, with_signature
 from tests.support.backup_members import Differing, LockedMembers
 from tests.support.backup_plan import NODES, make_backup_plan
 from tests.support.memory_store import MemoryStore

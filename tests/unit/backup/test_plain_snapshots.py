@@ -8,11 +8,11 @@ import yaml
 
 from runbook.backup.save import save
 from runbook.base.errors import Refused, UsageError
-from runbook.planfile import load as planfile
-from runbook.stores import catalogue
-from runbook.stores.base import StoreTrouble
-from runbook.stores.files import LocalStore
-from runbook.stores.upload import SnapshotMetadata, upload_snapshot
+from runbook.plan.file import load as planfile
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.files import LocalStore
+from runbook.snapshots.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.support.objects import run_command
 from tests.support.store import PUBLIC, REVISION, SAMPLE
 

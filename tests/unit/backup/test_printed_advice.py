@@ -11,13 +11,13 @@ import pytest
 from runbook.backup.follow.chain import Chain
 from runbook.base.errors import Refused, RunbookError
 from runbook.base.text import rfc3339
-from runbook.etcd_files.wal.records import encode_message
-from runbook.members.followed.segment import Header
-from runbook.members.recovery.rebuild import open_database
 from runbook.operate.snapshots import recovered_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
 from runbook.operate.snapshots.store_selection import select_snapshot
-from runbook.planfile.load import load
+from runbook.plan.file.load import load
+from runbook.snapshots.etcd_files.wal.records import encode_message
+from runbook.snapshots.members.followed.segment import Header
+from runbook.snapshots.members.recovery.rebuild import open_database
 from tests.support.driver.in_process import invoke
 from tests.support.shipped_logs import History
 from tests.support.store import REVISION, SAMPLE

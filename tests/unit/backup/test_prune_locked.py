@@ -6,11 +6,11 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from runbook.backup import pruning
-from runbook.model.retention import RetentionCounts
-from runbook.stores import catalogue
-from runbook.stores.base import StoreTrouble
-from runbook.stores.sidecar import SUFFIX, segment_name
-from runbook.stores.upload import SnapshotMetadata, upload_snapshot
+from runbook.plan.retention import RetentionCounts
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.sidecar import SUFFIX, segment_name
+from runbook.snapshots.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.support.mock_store import StoreAnswer, error, running_mock_store
 from tests.support.objects import run_for_json
 from tests.support.snapshot_file import keyspace, snapshot

@@ -15,13 +15,13 @@ from runbook.backup.arguments import StoreArgument
 from runbook.backup.listing import list_store
 from runbook.base.errors import RunbookError, Unavailable, Unverified
 from runbook.base.text import rfc3339
-from runbook.cluster.identity import Identity
 from runbook.drill.evidence.last_drill import find_last_drill
 from runbook.drill.evidence.statement import build_statement
 from runbook.drill.record import DrillRecord
-from runbook.model.drill_plan import Drill
-from runbook.model.plan import StoreLocation
-from runbook.sources.opening import held_copy
+from runbook.hosts.programs.identity import Identity
+from runbook.plan.drill_plan import Drill
+from runbook.plan.plan import StoreLocation
+from runbook.snapshots.sources.opening import held_copy
 from tests.support.backup_plan import make_backup_plan
 from tests.support.drills import DATA
 from tests.support.driver.in_process import invoke

@@ -11,9 +11,9 @@ import pytest
 
 from runbook.backup.pruning import Pruner
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
-from runbook.planfile.load import load
-from runbook.stores import hold
-from runbook.stores.files import LocalStore
+from runbook.plan.file.load import load
+from runbook.snapshots.stores import hold
+from runbook.snapshots.stores.files import LocalStore
 from tests.support.backup_plan import make_backup_plan
 from tests.support.driver.in_process import invoke
 from tests.support.following import FollowedStore

@@ -13,11 +13,11 @@ from runbook.backup.signing import Signing
 from runbook.base.sshsig import load_key
 from runbook.drill.record import DrillRecord
 from runbook.drill.snapshot import obtain
-from runbook.model.drill_plan import Drill
-from runbook.model.plan import StoreLocation
-from runbook.model.retention import RetentionCounts
-from runbook.stores import catalogue
-from runbook.stores.sidecar import StoredBundle, with_signature
+from runbook.plan.drill_plan import Drill
+from runbook.plan.plan import StoreLocation
+from runbook.plan.retention import RetentionCounts
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.sidecar import StoredBundle, with_signature
 from tests.support.backup_plan import make_backup_plan
 from tests.support.driver.in_process import invoke
 from tests.support.forks import BUMP, make_fork, write_record

@@ -18,26 +18,26 @@ from click.testing import CliRunner
 
 from runbook.backup import metrics, pruning
 from runbook.backup.suspicion import Baseline
-from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.cli.snapshot.list import list_
 from runbook.cli.snapshot.push import push
 from runbook.cli.snapshot.verify import verify
-from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, OTHER, UNIDENTIFIED, Identity
-from runbook.etcd_files.format.content import read
-from runbook.members.choice_warnings import warning_about_newer_suspects
-from runbook.members.followed import restoring
-from runbook.model.plan_digest import plan_digest
-from runbook.model.retention import RetentionCounts
-from runbook.model.snapshot_url import parse_reference
-from runbook.model.step import RunInputs
+from runbook.hosts.programs.identity import EMPTY, NOT_KUBERNETES, OTHER, UNIDENTIFIED, Identity
 from runbook.operate.snapshots.store_selection import select_snapshot
-from runbook.sources import selection
-from runbook.sources.newer_places import locate_newer_data
-from runbook.stores import catalogue
-from runbook.stores.base import StoreTrouble
-from runbook.stores.files import LocalStore
-from runbook.stores.sidecar import SIGNED_FIELDS, Sidecar, is_signed, signed_payload
-from runbook.stores.upload import SnapshotMetadata
+from runbook.plan.plan_digest import plan_digest
+from runbook.plan.retention import RetentionCounts
+from runbook.plan.snapshot_url import parse_reference
+from runbook.plan.step import RunInputs
+from runbook.restore.checks.preflight.newest_data import SnapshotChoice
+from runbook.snapshots.etcd_files.format.content import read
+from runbook.snapshots.members.choice_warnings import warning_about_newer_suspects
+from runbook.snapshots.members.followed import restoring
+from runbook.snapshots.sources import selection
+from runbook.snapshots.sources.newer_places import locate_newer_data
+from runbook.snapshots.stores import catalogue
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.files import LocalStore
+from runbook.snapshots.stores.sidecar import SIGNED_FIELDS, Sidecar, is_signed, signed_payload
+from runbook.snapshots.stores.upload import SnapshotMetadata
 from tests.support.backup_plan import make_backup_plan
 from tests.support.cluster_data import (
     CONFIG,

@@ -15,9 +15,9 @@ import pytest
 from runbook.backup.schedule import unit_files
 from runbook.backup.schedule.render import render
 from runbook.base.errors import UsageError
-from runbook.model.cron import parse_cron
-from runbook.planfile.load import load_drill
-from runbook.view.installed_units import quote_word, to_calendar_lines
+from runbook.operate.view.installed_units import quote_word, to_calendar_lines
+from runbook.plan.cron import parse_cron
+from runbook.plan.file.load import load_drill
 from tests.support.backup_plan import S3, Json, make_backup_plan, units
 from tests.support.driver.in_process import invoke
 

@@ -14,8 +14,8 @@ from runbook.backup import save
 from runbook.backup.member_choice import choose, targets
 from runbook.backup.unfinished_run import is_part_way, require_no_outage
 from runbook.base.errors import HostLocked, Refused
-from runbook.model.host_lock import LockHolder
-from runbook.model.step import Result
+from runbook.plan.host_lock import LockHolder
+from runbook.plan.step import Result
 from tests.integration.compat.releases import FIFTH
 from tests.support.backup_members import LockedMembers
 from tests.support.backup_plan import make_backup_plan

@@ -12,7 +12,7 @@ import pytest
 
 from runbook.base import debug_log, redaction
 from runbook.base.redaction import Secret
-from runbook.model.step import Command
+from runbook.plan.step import Command
 
 KEY = "-----BEGIN RSA PRIVATE KEY-----\nMIIEowIBAAKCAQEAx7\nq9w8e7r6\n-----END RSA PRIVATE KEY-----"
 JWT = "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJrdWJlIn0.c2lnbmF0dXJl"

@@ -14,7 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.base.packing import HEAD_BYTES, READABLE_FORMATS, detect_format
-from runbook.etcd_files.format import bolt
+from runbook.snapshots.etcd_files.format import bolt
 
 FIRST_PAGE = bolt.HEADER.pack(0, bolt.META_PAGE, 0, 0) + bolt.MAGIC.to_bytes(4, "little")
 FEW = settings(max_examples=40, deadline=None)

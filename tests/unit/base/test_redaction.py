@@ -16,13 +16,13 @@ from hypothesis import strategies as st
 
 from runbook.base import redaction
 from runbook.base.redaction import MASK, masked, redact
-from runbook.etcd_files.format.trailer import SnapshotFacts
+from runbook.engine.runs.journal import without_secrets
 from runbook.lab.layout import Host
 from runbook.lab.manifests import manifests
-from runbook.model.finding import Finding, Severity
-from runbook.planfile.writer import Commented, format_document
-from runbook.runs.journal import without_secrets
-from runbook.sources.opening import flaws
+from runbook.plan.file.writer import Commented, format_document
+from runbook.plan.finding import Finding, Severity
+from runbook.snapshots.etcd_files.format.trailer import SnapshotFacts
+from runbook.snapshots.sources.opening import flaws
 from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.patience import scale_seconds

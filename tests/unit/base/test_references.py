@@ -6,9 +6,9 @@ import re
 from collections import Counter
 
 from runbook.base.references import references as errors
-from runbook.guidance import findings
-from runbook.model.check import Check
-from runbook.model.finding import Finding, Severity
+from runbook.operate.advice import findings
+from runbook.plan.check import Check
+from runbook.plan.finding import Finding, Severity
 from tests.support.check_lists import all_checks
 from tools import id_reference
 

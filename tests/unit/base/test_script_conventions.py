@@ -8,7 +8,7 @@ from pathlib import Path
 
 import runbook
 from runbook.base.shell import HIDDEN_DIRECTORIES
-from runbook.model.hidden_directories import HiddenDirectory
+from runbook.plan.hidden_directories import HiddenDirectory
 
 PACKAGE = Path(runbook.__file__).parent
 TEXTS = {path.relative_to(PACKAGE).as_posix(): path.read_text() for path in sorted(PACKAGE.rglob("*.sh"))}

@@ -8,7 +8,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from runbook.base import sshsig
 from runbook.base.errors import Unavailable
-from runbook.stores.sidecar import is_signed, signed_payload, with_signature
+from runbook.snapshots.stores.sidecar import is_signed, signed_payload, with_signature
 from tests.unit.drill.conftest import drills as drills
 
 KEY, OTHER = Ed25519PrivateKey.generate(), Ed25519PrivateKey.generate()

@@ -16,8 +16,8 @@ from click.shell_completion import ShellComplete
 
 from benchmarks.cockpit import FULL, ROOT, USUAL, commands, dead, lines, ways_out
 from runbook.cli.main import cli
-from runbook.model.finding import Severity
-from runbook.runs.directory import Run
+from runbook.engine.runs.directory import Run
+from runbook.plan.finding import Severity
 from tests.support.driver.fake import FakeDriver
 
 

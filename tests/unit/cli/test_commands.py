@@ -15,16 +15,16 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import LABELS
-from runbook.guidance import explanation, foreign_lock, host_facts, next_steps, run_commands
-from runbook.model.check_ids import LOCAL_FILES_TITLE
-from runbook.model.finding import Finding, Severity
-from runbook.model.host_fault import MAKE_ROOM
-from runbook.model.step import RunInputs
-from runbook.model.transport import HOST_LOCK_PATH
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs.signing import INTEGRITY_FIELDS, SigningKey
 from runbook.operate import preconditions
-from runbook.procedures.replay import replay_run
-from runbook.runs import directory as runs
-from runbook.runs.signing import INTEGRITY_FIELDS, SigningKey
+from runbook.operate.advice import explanation, foreign_lock, host_facts, next_steps, run_commands
+from runbook.operate.replay import replay_run
+from runbook.plan.check_ids import LOCAL_FILES_TITLE
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.host_fault import MAKE_ROOM
+from runbook.plan.step import RunInputs
+from runbook.plan.transport import HOST_LOCK_PATH
 from tests.support.driver.base import TypedCommand
 from tests.support.driver.fake import FakeDriver
 from tests.support.driver.in_process import invoke, pretend_typed
@@ -814,7 +814,7 @@ def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(respo
     """A rollback that got stuck, begun in another terminal while this one asked: the old data is all there is."""
     from runbook.base.errors import UsageError
     from runbook.operate import finish as commands
-    from runbook.view.progress import json_lines
+    from runbook.operate.view.progress import json_lines
 
     run = responder.restore()
 
@@ -837,7 +837,7 @@ def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(respo
 def test_finish_asks_without_holding_the_run(responder: FakeDriver) -> None:
     """A question that somebody forgot in a terminal keeps nobody from rolling back."""
     from runbook.operate import finish as commands
-    from runbook.view.progress import json_lines
+    from runbook.operate.view.progress import json_lines
 
     run, free = responder.restore(), []
     confirm = build_confirm(lambda: free.append(run.find_engine_process()))

@@ -7,15 +7,15 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import UsageError
-from runbook.checks.preflight.rollback_requirements import FAULT_SCRIPT, NO_DATA
 from runbook.cli.output import listener_for
-from runbook.guidance.run_commands import rollback_command
-from runbook.model.finding import Finding
-from runbook.model.step import Effect
+from runbook.engine.runs.directory import all_runs
+from runbook.operate.advice.run_commands import rollback_command
 from runbook.operate.consent.prompt import Consent
+from runbook.operate.replay import replay
 from runbook.operate.rollback import RollbackOptions, rollback
-from runbook.procedures.replay import replay
-from runbook.runs.directory import all_runs
+from runbook.plan.finding import Finding
+from runbook.plan.step import Effect
+from runbook.restore.checks.preflight.rollback_requirements import FAULT_SCRIPT, NO_DATA
 from tests.support.driver.fake import FakeDriver
 from tests.support.healthy_cluster import change_answer, findings, fixed_answer
 

@@ -10,11 +10,11 @@ from unittest import mock
 
 import pytest
 
-from runbook.model.finding import OTHER_SOURCES, Finding, Severity
-from runbook.model.step import EMPTY_PROBE, Phase, Step
-from runbook.model.transport import HOST_LOCK_PATH
+from runbook.engine.runs.directory import all_runs
 from runbook.operate.planning import run_inputs
-from runbook.runs.directory import all_runs
+from runbook.plan.finding import OTHER_SOURCES, Finding, Severity
+from runbook.plan.step import EMPTY_PROBE, Phase, Step
+from runbook.plan.transport import HOST_LOCK_PATH
 from tests.support.colleagues import Colleagues
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.machine import MANIFEST

@@ -10,14 +10,14 @@ from unittest import mock
 import pytest
 
 from runbook.engine.executor import Executor
-from runbook.model.reason import NEWER_WRITES, Reason
-from runbook.model.states import HostAnswer, ProbeVerdict
-from runbook.model.step import Effect, Result
-from runbook.model.transport import LATER_FORMAT
+from runbook.engine.runs import signing
+from runbook.engine.runs.directory import all_runs
 from runbook.operate.consent import newer_writes
 from runbook.operate.operation import EtcdOperation
-from runbook.runs import signing
-from runbook.runs.directory import all_runs
+from runbook.plan.reason import NEWER_WRITES, Reason
+from runbook.plan.states import HostAnswer, ProbeVerdict
+from runbook.plan.step import Effect, Result
+from runbook.plan.transport import LATER_FORMAT
 from tests.support.colleagues import Colleagues
 from tests.support.following_advice import OLD, RESTORED, data_of, follow, history, refuse, run_words
 from tests.support.own_steps_team import pause, step

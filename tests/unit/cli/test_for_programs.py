@@ -14,7 +14,7 @@ import pytest
 
 from runbook.base.errors import UsageError
 from runbook.cli.confirm import build_confirmer
-from runbook.model.finding import Finding, Severity
+from runbook.plan.finding import Finding, Severity
 from tests.support.driver.fake import FakeDriver
 
 pytestmark = pytest.mark.slow

@@ -12,7 +12,7 @@ import pytest
 from click.testing import Result
 
 from runbook.base.layout import Screen
-from runbook.members.recovery.moment import rfc3339
+from runbook.snapshots.members.recovery.moment import rfc3339
 from tests.support.driver.in_process import invoke
 from tests.support.golden import golden
 from tests.support.made_log import CONTROLLERS, OWNED, MadeLog, of_release

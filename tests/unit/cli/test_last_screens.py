@@ -13,17 +13,17 @@ import pytest
 from benchmarks.cockpit import FULL, USUAL, dead
 from runbook.base.errors import UsageError
 from runbook.base.layout import Screen
-from runbook.checks.facts.host import API_URLS_SCRIPT
-from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.checks.verify.endpoint import EndpointAnswers
 from runbook.cli.output import listener_for
-from runbook.model.finding import NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Rank, Severity
-from runbook.model.host_fault import MAKE_ROOM
-from runbook.model.step import Result
+from runbook.control_plane.checks.facts.host import API_URLS_SCRIPT
+from runbook.engine.runs.directory import all_runs
 from runbook.operate.consent.prompt import Consent
 from runbook.operate.finish import FinishOptions, finish
 from runbook.operate.rollback import RollbackOptions, rollback
-from runbook.runs.directory import all_runs
+from runbook.plan.finding import NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Rank, Severity
+from runbook.plan.host_fault import MAKE_ROOM
+from runbook.plan.step import Result
+from runbook.restore.checks.preflight.data_loss import TRIAGE_FIRST
+from runbook.restore.checks.verify.endpoint import EndpointAnswers
 from tests.support import healthy_cluster
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts

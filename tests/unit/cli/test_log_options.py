@@ -17,9 +17,9 @@ from runbook.base.shell import Script
 from runbook.cli.log_options import format_log_line
 from runbook.cli.output import make_listener
 from runbook.hosts.remote_command import log_result
-from runbook.model.finding import Finding, Severity
-from runbook.model.step import Command, Result, Upload
-from runbook.view.progress.plain import PlainView
+from runbook.operate.view.progress.plain import PlainView
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.step import Command, Result, Upload
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.tty import FakeTty
 from tools.command_reference import every_command

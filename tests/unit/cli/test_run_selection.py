@@ -10,11 +10,11 @@ from typing import Any
 import pytest
 
 from runbook.base.errors import UsageError
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs.directory import Run
+from runbook.operate.replay import replay_run
 from runbook.operate.selection import run_selection
 from runbook.operate.status_reading import read_local_status
-from runbook.procedures.replay import replay_run
-from runbook.runs import directory as runs
-from runbook.runs.directory import Run
 from tests.support.golden import golden
 
 

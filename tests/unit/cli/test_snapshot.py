@@ -19,9 +19,9 @@ import pytest
 import yaml
 
 from runbook.base.text import rfc3339
-from runbook.stores.files import LocalStore
-from runbook.stores.sidecar import SUFFIX, Sidecar
-from runbook.stores.upload import SnapshotMetadata, upload_snapshot
+from runbook.snapshots.stores.files import LocalStore
+from runbook.snapshots.stores.sidecar import SUFFIX, Sidecar
+from runbook.snapshots.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.integration.stores.servers import closed_port
 from tests.support.driver.process import ProcessDriver
 from tests.support.golden import golden

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from runbook.model.plan import StoreLocation
-from runbook.stores.base import StoreEntry, StoreTrouble
-from runbook.stores.files import LocalStore
+from runbook.plan.plan import StoreLocation
+from runbook.snapshots.stores.base import StoreEntry, StoreTrouble
+from runbook.snapshots.stores.files import LocalStore
 from tests.support.driver.in_process import invoke
 from tests.support.errors import next_steps
 from tests.support.golden import golden

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.suggestions import closest_word
-from runbook.planfile import load as planfile
+from runbook.plan.file import load as planfile
 from tests.support.driver.fake import PLAN
 from tests.support.driver.in_process import invoke
 

@@ -11,8 +11,8 @@ import pytest
 from runbook.cli.evidence.verify import verify
 from runbook.cli.fleet.report import report
 from runbook.drill.plan import drill_for_argument
-from runbook.model.times import parse_time
-from runbook.planfile.load import read
+from runbook.plan.file.load import read
+from runbook.plan.times import parse_time
 from tests.support.driver.discovery import ALL, DiscoveryDriver
 
 

@@ -14,8 +14,8 @@ import pytest
 from benchmarks import startup
 from runbook.cli.lazy_group import LazyGroup
 from runbook.cli.main import cli
-from runbook.model import check_ids
-from runbook.procedures.registry import known_checks
+from runbook.operate.registry import known_checks
+from runbook.plan import check_ids
 from tests.support.driver.in_process import invoke
 
 VERBS = cli.list_commands(click.Context(cli))

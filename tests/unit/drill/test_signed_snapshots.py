@@ -10,10 +10,10 @@ import pytest
 
 from benchmarks.tampering import Signed
 from runbook.base.errors import Refused
-from runbook.model.plan_digest import plan_digest
 from runbook.operate.snapshots.store_selection import select_snapshot
-from runbook.planfile.problems import PlanErrors
-from runbook.stores.sidecar import is_signed, with_signature
+from runbook.plan.file.problems import PlanErrors
+from runbook.plan.plan_digest import plan_digest
+from runbook.snapshots.stores.sidecar import is_signed, with_signature
 from tests.support.backup_plan import make_backup_plan
 from tests.support.drills import Drills
 from tests.support.restore_plans import restore

@@ -8,14 +8,14 @@ from dataclasses import replace
 import pytest
 
 from runbook.base.errors import Halted, NextStep, UsageError
-from runbook.guidance import explanation, host_facts
-from runbook.guidance.explanation import absent_node_notes
-from runbook.guidance.run_commands import advice_for_run
-from runbook.model.check import CheckList
-from runbook.model.finding import Finding, Severity
-from runbook.model.step import EMPTY_PROBE, Phase, Step
-from runbook.model.transport import HOST_LOCK_PATH
-from runbook.procedures.replay import replay
+from runbook.operate.advice import explanation, host_facts
+from runbook.operate.advice.explanation import absent_node_notes
+from runbook.operate.advice.run_commands import advice_for_run
+from runbook.operate.replay import replay
+from runbook.plan.check import CheckList
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.step import EMPTY_PROBE, Phase, Step
+from runbook.plan.transport import HOST_LOCK_PATH
 from tests.support.check_lists import all_checks
 from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.machine import FakeHost

@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.members.recovery.later_writes import LaterWrites
-from runbook.model.plan import Recovery
-from runbook.model.states import StepState
-from runbook.procedures.replay import replay
+from runbook.operate.replay import replay
+from runbook.plan.plan import Recovery
+from runbook.plan.states import StepState
+from runbook.snapshots.members.recovery.later_writes import LaterWrites
 from tests.support.fake.moving_host import PLAIN
 from tests.support.fake.sessions import RUN, STAMP, Simulation, plan
 from tests.support.fake.sweep import PARTS, Case, all_cases, part_of, play

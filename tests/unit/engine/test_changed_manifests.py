@@ -8,13 +8,13 @@ from functools import cache
 import pytest
 
 from runbook.base.errors import Halted
-from runbook.guidance.explanation import list_statements
-from runbook.model.step import Target
+from runbook.operate.advice.explanation import list_statements
 from runbook.operate.nodes import changed_manifests as changed
 from runbook.operate.nodes.changed_manifests import Manifest
-from runbook.procedures.replay import replay
-from runbook.view import status
-from runbook.view.report import document as report
+from runbook.operate.replay import replay
+from runbook.operate.view import status
+from runbook.operate.view.report import document as report
+from runbook.plan.step import Target
 from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.sessions import RUN, RUN_INPUTS, Simulation, plan
 from tests.support.fake.sweep import no_checks

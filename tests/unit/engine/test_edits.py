@@ -7,19 +7,19 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.protection import Protection
-from runbook.checks.verify.edits import EditsWritten
-from runbook.comparison.protection.transactions import MAX_WRITES
 from runbook.engine import generations
 from runbook.engine.lifecycle import StepRun
-from runbook.model.edits import ChosenEdits
-from runbook.model.step import Phase
 from runbook.operate.consent.checking import first_check_step, record_findings
 from runbook.operate.consent.guard import Guard
-from runbook.procedures.etcd.steps import protect
-from runbook.procedures.registry import procedure_for_plan, procedure_of_run
-from runbook.procedures.replay import replay
-from runbook.view.report import edit_tasks
+from runbook.operate.registry import procedure_for_plan, procedure_of_run
+from runbook.operate.replay import replay
+from runbook.operate.view.report import edit_tasks
+from runbook.plan.edits import ChosenEdits
+from runbook.plan.step import Phase
+from runbook.restore.checks.preflight.protection import Protection
+from runbook.restore.checks.verify.edits import EditsWritten
+from runbook.restore.steps import protect
+from runbook.snapshots.comparison.protection.transactions import MAX_WRITES
 from tests.support.fake import own_steps
 from tests.support.fake.sessions import NOTHING_TO_EDIT, RUN_INPUTS, FakeOperation, Simulation, plan
 from tests.support.fake.sweep import no_checks

@@ -13,17 +13,17 @@ import pytest
 from runbook.base.errors import Halted, HostLocked, Refused, RunbookError, Unverified
 from runbook.engine.executor import Executor
 from runbook.engine.recent_answers import ANSWER_LIFETIME, KnownNotDone
-from runbook.guidance import host_facts
-from runbook.guidance.engine_advice import EngineAdvice
-from runbook.guidance.host_facts import describe_hosts
-from runbook.model.finding import Finding, Severity
-from runbook.model.host_fault import MAKE_ROOM
-from runbook.model.step import Result, Step, Target
-from runbook.model.transport import HOST_LOCK_PATH, CommandRecorder, FileChunk
+from runbook.engine.runs.journal import Journal, Line, read
+from runbook.engine.runs.replicas import HostCopies
+from runbook.operate.advice import host_facts
+from runbook.operate.advice.engine_advice import EngineAdvice
+from runbook.operate.advice.host_facts import describe_hosts
 from runbook.operate.operation import EtcdOperation
-from runbook.procedures.replay import replay
-from runbook.runs.journal import Journal, Line, read
-from runbook.runs.replicas import HostCopies
+from runbook.operate.replay import replay
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.host_fault import MAKE_ROOM
+from runbook.plan.step import Result, Step, Target
+from runbook.plan.transport import HOST_LOCK_PATH, CommandRecorder, FileChunk
 from tests.support.fake.hosts import FakeHosts, FaultInjector
 from tests.support.fake.sessions import PROCEDURE, RUN, RUN_INPUTS, Simulation, plan, state_after_step
 from tests.support.fake.world import FakeHost

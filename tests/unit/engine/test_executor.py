@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from runbook.engine.recent_answers import ANSWER_LIFETIME, RecentAnswers
-from runbook.model.step import Command, Probe, Question
+from runbook.plan.step import Command, Probe, Question
 
 
 class Watch:

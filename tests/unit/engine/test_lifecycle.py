@@ -9,12 +9,12 @@ import pytest
 
 from runbook.engine import lifecycle
 from runbook.engine.lifecycle import RUN_TRANSITIONS, STEP_TRANSITIONS, RunMachine, StepRun
-from runbook.model.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, Generation
-from runbook.model.reason import NOT_DONE, Reason
-from runbook.model.run_status import RUN_STATES, RunStatus, Trigger
-from runbook.model.states import READY, STEP_STATES, YES, HostAnswer, HostAnswers, ProbeVerdict
-from runbook.model.step import Step
-from runbook.procedures.etcd.steps.outage import StopEtcd
+from runbook.plan.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, Generation
+from runbook.plan.reason import NOT_DONE, Reason
+from runbook.plan.run_status import RUN_STATES, RunStatus, Trigger
+from runbook.plan.states import READY, STEP_STATES, YES, HostAnswer, HostAnswers, ProbeVerdict
+from runbook.plan.step import Step
+from runbook.restore.steps.outage import StopEtcd
 from tools import docs
 
 NO, UNKNOWN = HostAnswer(ProbeVerdict.NO, (Reason(NOT_DONE, "it runs"),)), HostAnswer(ProbeVerdict.UNKNOWN)

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from runbook.members.recovery.later_writes import LaterWrites
-from runbook.model.plan import Recovery
-from runbook.procedures.replay import replay
+from runbook.operate.replay import replay
+from runbook.plan.plan import Recovery
+from runbook.snapshots.members.recovery.later_writes import LaterWrites
 from tests.support.fake.sessions import RUN, STAMP, Simulation, plan
 from tests.support.fake.sweep import no_checks
 

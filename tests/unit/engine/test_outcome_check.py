@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.model.step import Phase
-from runbook.procedures.etcd import steps as kubeadm
-from runbook.procedures.replay import replay
+from runbook.operate.replay import replay
+from runbook.plan.step import Phase
+from runbook.restore import steps as kubeadm
 from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.sessions import Simulation, plan
 from tests.support.fake.sweep import no_checks

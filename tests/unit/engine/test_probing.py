@@ -7,14 +7,14 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.cluster.clients import etcdctl, kubectl
 from runbook.engine.probing import POLL_INTERVAL, ask_if_done_or_ready, ask_once, ask_until
-from runbook.model.reason import BUMP_TOO_SMALL, NOT_DONE, Reason
-from runbook.model.states import YES, HostAnswer, ProbeVerdict, judge_answer, main_reason_code
-from runbook.model.step import EMPTY_PROBE, Command, Probe, Result, RunInputs, Target, probe
-from runbook.model.time_limit import TIMED_OUT
-from runbook.model.timeouts import CLIENT_START_SECONDS, has_timed_out, with_longer_timeout
-from runbook.model.transport import CommandRecorder
+from runbook.hosts.programs.clients import etcdctl, kubectl
+from runbook.plan.reason import BUMP_TOO_SMALL, NOT_DONE, Reason
+from runbook.plan.states import YES, HostAnswer, ProbeVerdict, judge_answer, main_reason_code
+from runbook.plan.step import EMPTY_PROBE, Command, Probe, Result, RunInputs, Target, probe
+from runbook.plan.time_limit import TIMED_OUT
+from runbook.plan.timeouts import CLIENT_START_SECONDS, has_timed_out, with_longer_timeout
+from runbook.plan.transport import CommandRecorder
 from tests.support.fake.clock import FakeClock
 from tests.support.healthy_cluster import PLAN
 

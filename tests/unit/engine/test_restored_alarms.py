@@ -2,10 +2,10 @@
 
 import pytest
 
-from runbook.cluster import member_view
-from runbook.cluster.clients import etcdctl_by_hand
-from runbook.model.reason import RESTORED_ALARM
-from runbook.model.step import Result, RunInputs, Target
+from runbook.hosts.programs import member_view
+from runbook.hosts.programs.clients import etcdctl_by_hand
+from runbook.plan.reason import RESTORED_ALARM
+from runbook.plan.step import Result, RunInputs, Target
 from tests.support.fake.sessions import Simulation, plan
 from tests.support.fake.sweep import no_checks
 

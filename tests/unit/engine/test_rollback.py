@@ -8,14 +8,14 @@ from dataclasses import replace
 import pytest
 
 from runbook.base.errors import Halted, Refused, RunbookError
-from runbook.model.generation import OLD_DATA, GenerationOptions
-from runbook.model.services import COMPONENTS
-from runbook.model.step import Result, Target
-from runbook.model.transport import HOST_LOCK_PATH
-from runbook.procedures.etcd.manual import manual_rollback_lines, recover_old_data_lines
-from runbook.procedures.etcd.member_probes import probe_same_data_everywhere
-from runbook.procedures.replay import replay
-from runbook.view import status
+from runbook.operate.replay import replay
+from runbook.operate.view import status
+from runbook.plan.generation import OLD_DATA, GenerationOptions
+from runbook.plan.services import COMPONENTS
+from runbook.plan.step import Result, Target
+from runbook.plan.transport import HOST_LOCK_PATH
+from runbook.restore.actions.manual import manual_rollback_lines, recover_old_data_lines
+from runbook.restore.actions.member_probes import probe_same_data_everywhere
 from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.machine import ENTRIES
 from tests.support.fake.sessions import RUN, RUN_INPUTS, Simulation, plan

@@ -13,9 +13,9 @@ import itertools
 
 import pytest
 
-from runbook.model.transport import HOST_LOCK_PATH
-from runbook.procedures.etcd.steps.prepare import RestoreAside
-from runbook.supervisors.static_pods import scripts as pod_scripts
+from runbook.control_plane.supervisors.static_pods import scripts as pod_scripts
+from runbook.plan.transport import HOST_LOCK_PATH
+from runbook.restore.steps.prepare import RestoreAside
 from tests.support.fake import mutations
 from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.sessions import RUN, Simulation, plan

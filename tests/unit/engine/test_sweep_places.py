@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from runbook.procedures.etcd.steps.outage import StartEtcd
+from runbook.restore.steps.outage import StartEtcd
 from tests.support.fake import mutations
 from tests.support.fake.places import EARLY_UNDO, LAYOUTS, OWN_WAL, UNDO, Census, draw_cases, list_accidents
 from tests.support.fake.sweep import Case, assert_all_end_well, double_accident_cases, play_one_case

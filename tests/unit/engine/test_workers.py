@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Worker
-from runbook.model.workers import MAX_PARALLEL_WORKERS, UNFIT
+from runbook.engine.runs import journal
 from runbook.operate.consent import checking
 from runbook.operate.nodes import workers
-from runbook.procedures.replay import replay
-from runbook.runs import journal
+from runbook.operate.replay import replay
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.plan import Worker
+from runbook.plan.workers import MAX_PARALLEL_WORKERS, UNFIT
 from tests.support.fake.sessions import Simulation, encode_line, plan
 
 

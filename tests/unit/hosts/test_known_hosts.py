@@ -16,8 +16,8 @@ from runbook.hosts.address import Address
 from runbook.hosts.known_hosts import is_private_key, read_known_keys
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import Settings
-from runbook.model.plan import Ssh
-from runbook.model.trouble import HostFailureCause
+from runbook.plan.plan import Ssh
+from runbook.plan.trouble import HostFailureCause
 
 ED = base64.b64encode(b"ed25519 key").decode()
 RSA = base64.b64encode(b"rsa key").decode()

@@ -12,7 +12,7 @@ from runbook.hosts.address import Address
 from runbook.hosts.commands import ssh_command
 from runbook.hosts.connecting import find_missing_login_files
 from runbook.hosts.route import find_route
-from runbook.planfile.load import read
+from runbook.plan.file.load import read
 
 LAB_PLAN = Path(__file__).parents[3] / "plans" / "lab-single.yaml"
 PREFIX = "runbook lab exec operator -- "

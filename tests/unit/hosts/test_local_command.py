@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from runbook.hosts.local_command import NOT_STARTED, run_locally
-from runbook.model.step import Command, Result
-from runbook.model.step_output import GAP, KEPT_BYTES
-from runbook.model.time_limit import TIMED_OUT
+from runbook.plan.step import Command, Result
+from runbook.plan.step_output import GAP, KEPT_BYTES
+from runbook.plan.time_limit import TIMED_OUT
 
 KILLED = """
 from pathlib import Path

@@ -13,8 +13,8 @@ from runbook.hosts.address import Address
 from runbook.hosts.fabric_login import open_hop
 from runbook.hosts.login_errors import Unreachable
 from runbook.hosts.route import find_route
-from runbook.model.plan import Node, Plan, RestorePlan, Snapshot
-from runbook.model.step import RunInputs, Target
+from runbook.plan.plan import Node, Plan, RestorePlan, Snapshot
+from runbook.plan.step import RunInputs, Target
 from tests.support.golden_errors import raises_golden
 
 

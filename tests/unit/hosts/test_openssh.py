@@ -16,7 +16,7 @@ from runbook.hosts.login_errors import Retry
 from runbook.hosts.route import find_route
 from runbook.hosts.ssh_upload import direct_ssh_command
 from runbook.hosts.transport_choice import why_ssh_is_needed
-from runbook.model.trouble import HostFailureCause
+from runbook.plan.trouble import HostFailureCause
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIHxfsGZbC3kTqdt5Vq1Wm2qXg0NEkC6oJmC3L3Q0q0Xa"
 

@@ -14,7 +14,7 @@ from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.hosts.session import HostLost
 from runbook.hosts.ssh_upload import DirectSession
-from runbook.model.transport import Claim
+from runbook.plan.transport import Claim
 
 CONTENT = os.urandom(3 << 20).hex().encode()
 SHA = hashlib.sha256(CONTENT).hexdigest()

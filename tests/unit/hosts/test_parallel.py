@@ -15,10 +15,10 @@ from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.parallel import SshHosts, connect
-from runbook.model.plan import Node, RestorePlan, Snapshot
-from runbook.model.step import Action, Command, Result, RunInputs, Target
-from runbook.model.transport import Claim
-from runbook.model.trouble import HostFailure
+from runbook.plan.plan import Node, RestorePlan, Snapshot
+from runbook.plan.step import Action, Command, Result, RunInputs, Target
+from runbook.plan.transport import Claim
+from runbook.plan.trouble import HostFailure
 from tests.support.golden import golden
 
 pytestmark = pytest.mark.slow

@@ -5,14 +5,14 @@ import re
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.demo.hosts import SERVICE_PORTS, SSH_PORT, PlainHost
-from runbook.demo.story import plan_text
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.demo_guard import DEMO_VARIABLE, DemoHosts
 from runbook.hosts.login_errors import Unreachable
 from runbook.hosts.route import find_route
-from runbook.planfile.load import read
+from runbook.lab.demo.hosts import SERVICE_PORTS, SSH_PORT, PlainHost
+from runbook.lab.demo.story import plan_text
+from runbook.plan.file.load import read
 
 DEMO = DemoHosts("/var/tmp/runbook-demo-0", ["127.64.0.10"], 20001)
 

@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 
-from runbook.cluster.tools import STORE_OF
 from runbook.hosts import container_runtime
 from runbook.hosts.address import Address
 from runbook.hosts.commands import runtime_command
+from runbook.hosts.programs.tools import STORE_OF
 from tests.support.healthy_cluster import NODES
 
 CRIO, OTHER = "unix:///var/run/crio/crio.sock", "unix:///run/containerd/containerd.sock"

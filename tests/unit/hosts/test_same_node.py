@@ -7,9 +7,9 @@ import pytest
 
 from runbook.hosts import remote_script
 from runbook.hosts.address import Address
-from runbook.model.plan import Node, Paths, Plan
-from runbook.model.step import Command, RunInputs, Target
-from runbook.procedures.etcd import host
+from runbook.plan.plan import Node, Paths, Plan
+from runbook.plan.step import Command, RunInputs, Target
+from runbook.restore.actions import host
 from tests.support.script_host import pieces
 
 

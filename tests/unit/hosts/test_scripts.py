@@ -26,9 +26,9 @@ from hypothesis import strategies as st
 from runbook.base.redaction import Secret
 from runbook.hosts import remote_script
 from runbook.hosts import scripts as texts
-from runbook.model.step import Command
-from runbook.model.transport import Claim
-from runbook.procedures.etcd import scripts
+from runbook.plan.step import Command
+from runbook.plan.transport import Claim
+from runbook.restore import scripts
 from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.golden_errors import raises_golden

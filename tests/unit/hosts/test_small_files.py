@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.replicas import HostCopies
 from runbook.hosts import remote_script
-from runbook.model.step import Result
-from runbook.model.transport import ANY_OWNER, Claim, FileChunk
-from runbook.runs.journal import Journal
-from runbook.runs.replicas import HostCopies
+from runbook.plan.step import Result
+from runbook.plan.transport import ANY_OWNER, Claim, FileChunk
 from tests.support.golden import golden
 from tests.support.journal_chain import append_chained, make_key
 from tests.support.script_host import ScriptHost, end

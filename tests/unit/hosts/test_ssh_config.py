@@ -15,7 +15,7 @@ from runbook.hosts.connecting import find_missing_login_files
 from runbook.hosts.host_argument import parse_targets
 from runbook.hosts.login_errors import Unreachable
 from runbook.hosts.route import find_route
-from runbook.model.plan import Node, RestorePlan, Snapshot, Ssh
+from runbook.plan.plan import Node, RestorePlan, Snapshot, Ssh
 from tests.support.golden_errors import raises_golden
 
 KEYS = ("hostname", "port", "user", "proxyjump")

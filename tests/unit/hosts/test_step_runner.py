@@ -7,9 +7,9 @@ import time
 import pytest
 
 from runbook.hosts.remote_script import GuardedScripts
-from runbook.model.step import Command
-from runbook.model.step_output import GAP, KEPT_BYTES
-from runbook.model.transport import Claim
+from runbook.plan.step import Command
+from runbook.plan.step_output import GAP, KEPT_BYTES
+from runbook.plan.transport import Claim
 from tests.support.script_host import TOOLS, ScriptHost
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not TOOLS, reason="needs util-linux and coreutils")]

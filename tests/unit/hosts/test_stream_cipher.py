@@ -16,10 +16,10 @@ from runbook.hosts import remote_command, sudo_records, upload
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.hosts.ssh_channel import SshChannel
-from runbook.model.plan import Node
-from runbook.model.step import Command
-from runbook.model.transport import Claim
-from runbook.stores.copying.host_files import HostFiles
+from runbook.plan.plan import Node
+from runbook.plan.step import Command
+from runbook.plan.transport import Claim
+from runbook.snapshots.stores.copying.host_files import HostFiles
 
 pytestmark = pytest.mark.slow
 SECRET = b"the-value-of-a-secret"

@@ -15,8 +15,8 @@ from runbook.hosts.address import Address
 from runbook.hosts.commands import ssh_command
 from runbook.hosts.login_errors import Unreachable
 from runbook.hosts.ssh_channel import SshChannel
-from runbook.model.plan import Ssh
-from runbook.model.trouble import HostFailureCause
+from runbook.plan.plan import Ssh
+from runbook.plan.trouble import HostFailureCause
 from tests.support.healthy_cluster import PLAN
 
 FAKE_SUDO = """#!/bin/sh

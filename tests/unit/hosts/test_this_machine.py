@@ -10,11 +10,11 @@ from runbook.cli.login_options import hosts_or_this_machine
 from runbook.hosts import this_machine
 from runbook.hosts.connecting import find_missing_login_files, require_local_node_is_here
 from runbook.hosts.host_argument import local_host_argument
-from runbook.model import command_lines
 from runbook.operate.adopt.local_node import adapt_plan_to_this_machine
 from runbook.operate.wrap_up import regrow_plan
-from runbook.planfile import load as planfile
-from runbook.planfile.problems import PlanErrors
+from runbook.plan import command_lines
+from runbook.plan.file import load as planfile
+from runbook.plan.file.problems import PlanErrors
 
 OWN, OTHER = "a" * 32, "b" * 32
 SECOND = "  - {name: m2, host: cp2, peerURLs: ['https://10.0.1.11:2380']%s}\n"

@@ -21,10 +21,10 @@ from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.session import ExitedEarly, HostLost, HostSilent
 from runbook.hosts.ssh_upload import DirectSession, SshNotStarted
 from runbook.hosts.upload import Delivery, deliver_in_subprocess
-from runbook.model.states import ProbeVerdict, answer_for_failure
-from runbook.model.step import Result
-from runbook.model.transport import Claim
-from runbook.model.trouble import HostFailureCause
+from runbook.plan.states import ProbeVerdict, answer_for_failure
+from runbook.plan.step import Result
+from runbook.plan.transport import Claim
+from runbook.plan.trouble import HostFailureCause
 from tests.support.golden_errors import raises_golden
 from tests.support.patience import scale_seconds
 

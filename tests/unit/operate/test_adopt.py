@@ -15,14 +15,13 @@ import click.testing
 import pytest
 
 from runbook.base.errors import Halted, UsageError
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.replicas import JOURNAL_FILE
 from runbook.hosts import host_argument, host_keys, small_files
 from runbook.hosts.address import Address
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import Settings
-from runbook.model.plan import Ssh
-from runbook.model.step import Command, Result
-from runbook.model.transport import HOST_LOCK_PATH, Claim
-from runbook.model.trouble import HostFailure, HostFailureCause
 from runbook.operate.adopt import host_copies as adopt
 from runbook.operate.adopt import journal_choice, takeover
 from runbook.operate.adopt.host_copies import (
@@ -34,9 +33,10 @@ from runbook.operate.adopt.host_copies import (
     KnownRuns,
     build_copy,
 )
-from runbook.runs import directory as runs
-from runbook.runs.journal import Journal
-from runbook.runs.replicas import JOURNAL_FILE
+from runbook.plan.plan import Ssh
+from runbook.plan.step import Command, Result
+from runbook.plan.transport import HOST_LOCK_PATH, Claim
+from runbook.plan.trouble import HostFailure, HostFailureCause
 from tests.support import adoption
 from tests.support.adoption import HOSTS, RUN, YAML, AdoptionScene, DirectoryHosts, journal_up_to
 from tests.support.driver.in_process import invoke, pretend_typed

@@ -14,18 +14,18 @@ import pytest
 import yaml
 
 from runbook.base.errors import UsageError
-from runbook.checks.verify.workloads import HeldBack, OwnChecks
-from runbook.model.check import plan_hosts
-from runbook.model.plan import Plan, Ssh
+from runbook.engine.runs import local_checks
+from runbook.engine.runs.journal import Journal
+from runbook.engine.runs.replicas import JOURNAL_FILE
 from runbook.operate.adopt import takeover
 from runbook.operate.adopt.host_copies import SETTINGS_FILE, AdoptRequest
-from runbook.planfile import load as planfile
-from runbook.planfile.pinned import pinned_differences
-from runbook.procedures.replay import replay_run
-from runbook.runs import local_checks
-from runbook.runs.approved_plan import load_plan_and_inputs
-from runbook.runs.journal import Journal
-from runbook.runs.replicas import JOURNAL_FILE
+from runbook.operate.approved_plan import load_plan_and_inputs
+from runbook.operate.replay import replay_run
+from runbook.plan.check import plan_hosts
+from runbook.plan.file import load as planfile
+from runbook.plan.file.pinned import pinned_differences
+from runbook.plan.plan import Plan, Ssh
+from runbook.restore.checks.verify.workloads import HeldBack, OwnChecks
 from tests.support.adoption import HOSTS, RUN, AdoptionScene, journal_up_to, place
 from tests.support.driver.in_process import invoke
 from tests.support.patching import everywhere

@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 
 from runbook.base.errors import UsageError
-from runbook.model.recovery_report import RecoveryReport
 from runbook.operate.planning import approval
 from runbook.operate.planning.prepare import PreparedRun, prepare_preview
-from runbook.planfile.load import load
+from runbook.plan.file.load import load
+from runbook.plan.recovery_report import RecoveryReport
 from tests.support.store import SAMPLE
 
 COMMON = {

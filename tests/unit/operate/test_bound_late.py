@@ -9,11 +9,11 @@ from typing import NoReturn
 
 import pytest
 
-from runbook.model.finding import Finding, Severity
-from runbook.model.step import RunInputs
+from runbook.engine.runs.directory import Run, all_runs
 from runbook.operate.planning.run_inputs import inputs_from_plan
-from runbook.procedures.replay import replay_run
-from runbook.runs.directory import Run, all_runs
+from runbook.operate.replay import replay_run
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.step import RunInputs
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.sessions import SHA256
 from tests.support.patching import everywhere

@@ -15,16 +15,16 @@ import pytest
 from benchmarks.cockpit import FULL
 from runbook.base.errors import UsageError
 from runbook.base.text import size
-from runbook.model.check import CheckList
-from runbook.model.finding import Finding, Rank, Severity
-from runbook.model.step import RunInputs
-from runbook.model.trouble import HostFailureCause
+from runbook.engine.runs.directory import all_runs
 from runbook.operate.consent import prompt
 from runbook.operate.consent.guard import Guard
-from runbook.procedures.registry import RESTORE
-from runbook.procedures.replay import replay_run
-from runbook.runs.directory import all_runs
-from runbook.view.preview import estimate
+from runbook.operate.registry import RESTORE
+from runbook.operate.replay import replay_run
+from runbook.operate.view.preview import estimate
+from runbook.plan.check import CheckList
+from runbook.plan.finding import Finding, Rank, Severity
+from runbook.plan.step import RunInputs
+from runbook.plan.trouble import HostFailureCause
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.sessions import SHA256
 from tests.support.patching import everywhere

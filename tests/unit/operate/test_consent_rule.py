@@ -6,11 +6,11 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.running_keys import RunningKeys, revisions_at_stake
-from runbook.comparison.stamps import Stamp
-from runbook.members.recovery.at_the_stop import LiveKeys, compare_keys
-from runbook.model.stakes import DataState, OldData, RollbackProspect, ServiceLevel, Stakes
 from runbook.operate.consent.rule import Action, Responder, decide
+from runbook.plan.stakes import DataState, OldData, RollbackProspect, ServiceLevel, Stakes
+from runbook.restore.checks.preflight.running_keys import RunningKeys, revisions_at_stake
+from runbook.snapshots.comparison.stamps import Stamp
+from runbook.snapshots.members.recovery.at_the_stop import LiveKeys, compare_keys
 
 GO_ON, ASK, HALT = Action
 ACCEPTED = Stakes(

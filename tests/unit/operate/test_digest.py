@@ -9,15 +9,15 @@ from typing import Any
 import pytest
 
 from runbook.base.shell import Script
-from runbook.model.plan import OwnCheck, Plan, Recovery, Snapshot, Ssh, Tools, Verify, Worker
-from runbook.model.plan_digest import plan_digest
-from runbook.model.procedure import Procedure
-from runbook.model.step import Command, RunInputs, Step, Target
 from runbook.operate.planning import digest
 from runbook.operate.planning.digest import digest_of, with_digest
-from runbook.procedures.etcd import steps as kubeadm
-from runbook.procedures.etcd.steps.prepare import LockHosts
-from runbook.view.preview import document as preview
+from runbook.operate.view.preview import document as preview
+from runbook.plan.plan import OwnCheck, Plan, Recovery, Snapshot, Ssh, Tools, Verify, Worker
+from runbook.plan.plan_digest import plan_digest
+from runbook.plan.procedure import Procedure
+from runbook.plan.step import Command, RunInputs, Step, Target
+from runbook.restore import steps as kubeadm
+from runbook.restore.steps.prepare import LockHosts
 from tests.support.fake.sessions import PROCEDURE, plan
 from tests.support.step_scripts import HOMES
 

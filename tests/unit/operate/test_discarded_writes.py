@@ -10,17 +10,17 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.comparison.changes import Changes
-from runbook.comparison.stamps import Stamp
-from runbook.model.generation import FIRST_GENERATION, Generation
-from runbook.model.stakes import ServiceLevel
-from runbook.model.step import Command, Result
-from runbook.model.time_limit import TIMED_OUT
+from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.consent import discarded_writes
 from runbook.operate.consent.discarded_writes import DiscardedWrites, count_discarded
+from runbook.operate.replay import replay
 from runbook.operate.wrap_up.replaced_run import require_own_data
-from runbook.procedures.replay import replay
-from runbook.runs.run_history import RunHistory
+from runbook.plan.generation import FIRST_GENERATION, Generation
+from runbook.plan.stakes import ServiceLevel
+from runbook.plan.step import Command, Result
+from runbook.plan.time_limit import TIMED_OUT
+from runbook.snapshots.comparison.changes import Changes
+from runbook.snapshots.comparison.stamps import Stamp
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.sessions import PROCEDURE, RUN_INPUTS, plan
 from tests.support.journal_lines import HEADER, line

@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import UsageError
-from runbook.model.plan import Plan
 from runbook.operate.adopt.file_logins import text_with_logins
 from runbook.operate.selection.plan_handle import is_same_operation
-from runbook.planfile import load as planfile
+from runbook.plan.file import load as planfile
+from runbook.plan.plan import Plan
 from tests.support.driver.fake import PLAN
 
 REPAIR = PLAN.replace("EtcdRestore", "EtcdRepair").replace(

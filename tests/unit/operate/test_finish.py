@@ -9,8 +9,8 @@ import pytest
 
 from runbook.base.errors import Halted
 from runbook.base.text import format_timestamp
-from runbook.guidance import explanation, host_facts
-from runbook.procedures.replay import replay
+from runbook.operate.advice import explanation, host_facts
+from runbook.operate.replay import replay
 from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.sessions import RUN, Simulation, plan
 from tests.support.fake.sweep import no_checks

@@ -2,12 +2,12 @@
 
 import pytest
 
-from runbook.guidance import explanation, host_facts
-from runbook.model.step import Result
-from runbook.model.transport import NO_DIRECTORY
-from runbook.model.trouble import HostFailure, HostFailureCause
-from runbook.procedures.replay import replay_run
-from runbook.runs.directory import all_runs
+from runbook.engine.runs.directory import all_runs
+from runbook.operate.advice import explanation, host_facts
+from runbook.operate.replay import replay_run
+from runbook.plan.step import Result
+from runbook.plan.transport import NO_DIRECTORY
+from runbook.plan.trouble import HostFailure, HostFailureCause
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
 

@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.model.repairs import Restart
 from runbook.operate.finish import UNDO_FIRST, FinishOptions, _format_question
-from runbook.procedures.replay import replay
+from runbook.operate.replay import replay
+from runbook.plan.repairs import Restart
 from tests.support.healthy_cluster import PLAN
 from tests.support.journal_lines import HEADER, line
 

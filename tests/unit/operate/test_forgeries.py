@@ -15,14 +15,14 @@ from typing import Any
 import pytest
 
 from runbook.base.untrusted import decode_base64
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs.journal import Journal, scan
+from runbook.engine.runs.replicas import JOURNAL_FILE
+from runbook.engine.runs.signing import SigningKey
 from runbook.hosts import small_files
-from runbook.model.step import Command, Result
 from runbook.operate.adopt.host_copies import PLAN_FILE, SETTINGS_FILE
 from runbook.operate.adopt.journal_choice import HostsContradict
-from runbook.runs import directory as runs
-from runbook.runs.journal import Journal, scan
-from runbook.runs.replicas import JOURNAL_FILE
-from runbook.runs.signing import SigningKey
+from runbook.plan.step import Command, Result
 from tests.support.adoption import HOSTS, RUN, STEPS, YAML, AdoptionScene, DirectoryHosts, journal_up_to, place
 from tests.support.forgeries import EVIL, endorse, killed_in_the_swap, signed_again
 from tests.support.golden import golden

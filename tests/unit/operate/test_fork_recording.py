@@ -9,17 +9,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.model.events import Event
-from runbook.model.step import Effect
+from runbook.engine.runs.run_history import OWN_STORE
 from runbook.operate import run_header
 from runbook.operate.forks import from_journal, recording
-from runbook.planfile.load import load, load_with_warnings
-from runbook.procedures.registry import procedure_of_run
-from runbook.procedures.replay import replay
-from runbook.runs.run_history import OWN_STORE
-from runbook.stores import fork_records
-from runbook.stores.base import StoreTrouble
-from runbook.stores.files import LocalStore
+from runbook.operate.registry import procedure_of_run
+from runbook.operate.replay import replay
+from runbook.plan.events import Event
+from runbook.plan.file.load import load, load_with_warnings
+from runbook.plan.step import Effect
+from runbook.snapshots.stores import fork_records
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.files import LocalStore
 from tests.support.fake.sessions import NOTHING_TO_EDIT, Simulation, plan
 from tests.support.fake.sweep import no_checks
 from tests.support.forks import make_fork

@@ -8,15 +8,15 @@ from unittest import mock
 
 import pytest
 
-from runbook.model.finding import Finding, Severity
-from runbook.model.host_lock import LockHolder
-from runbook.model.step import Step
-from runbook.model.transport import Claim
+from runbook.engine.runs.directory import Run, all_runs
+from runbook.operate.approved_plan import try_load_plan
 from runbook.operate.own_steps.step_runner import OwnStepRunner
+from runbook.operate.replay import replay_run
 from runbook.operate.selection.run_selection import list_other_open_runs
-from runbook.procedures.replay import replay_run
-from runbook.runs.approved_plan import try_load_plan
-from runbook.runs.directory import Run, all_runs
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.host_lock import LockHolder
+from runbook.plan.step import Step
+from runbook.plan.transport import Claim
 from tests.support.colleagues import FILE, Colleagues
 from tests.support.own_steps_team import POINTS, SNAPSHOT, pause, step
 

@@ -14,26 +14,26 @@ from unittest.mock import MagicMock, Mock
 import pytest
 
 from runbook.base.errors import Halted
-from runbook.checks.preflight.host_locks import Locks
-from runbook.guidance import foreign_lock
+from runbook.engine.runs import directory as runs
+from runbook.engine.runs import host_records
+from runbook.engine.runs.journal import FIRST_PREV, line_sha256
+from runbook.engine.runs.replicas import JOURNAL_FILE
+from runbook.engine.runs.signing import PUBLIC_KEY_FIELD
 from runbook.hosts import remote_command
 from runbook.hosts.session import Frame
-from runbook.model.finding import Finding, Severity
-from runbook.model.host_lock import foreign_lock_reason
-from runbook.model.plan import Ssh
-from runbook.model.reason import NOT_DONE, Reason
-from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.adopt import host_copies, journal_choice, takeover
 from runbook.operate.adopt.host_copies import PLAN_FILE, AdoptRequest
 from runbook.operate.adopt.journal_choice import HostsContradict
-from runbook.procedures.etcd import steps as kubeadm
-from runbook.procedures.replay import replay_run
-from runbook.runs import directory as runs
-from runbook.runs import host_records
-from runbook.runs.journal import FIRST_PREV, line_sha256
-from runbook.runs.replicas import JOURNAL_FILE
-from runbook.runs.signing import PUBLIC_KEY_FIELD
+from runbook.operate.advice import foreign_lock
+from runbook.operate.replay import replay_run
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.host_lock import foreign_lock_reason
+from runbook.plan.plan import Ssh
+from runbook.plan.reason import NOT_DONE, Reason
+from runbook.plan.step import Command, Result, RunInputs, Target
+from runbook.plan.transport import HOST_LOCK_PATH
+from runbook.restore import steps as kubeadm
+from runbook.restore.checks.preflight.host_locks import Locks
 from tests.support.adoption import HOSTS, RUN, YAML, AdoptionScene, DirectoryHosts, place
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts, FaultInjector

@@ -12,7 +12,9 @@ from typing import Any
 import pytest
 
 from runbook.base.errors import Halted
-from runbook.model.transport import HOST_LOCK_PATH
+from runbook.engine.runs.journal import Line
+from runbook.engine.runs.replicas import JOURNAL_FILE
+from runbook.engine.runs.signing import PUBLIC_KEY_FIELD
 from runbook.operate.adopt import journal_choice
 from runbook.operate.adopt.host_copies import (
     NO_RUN_DIRECTORY,
@@ -22,9 +24,7 @@ from runbook.operate.adopt.host_copies import (
     HostCopy,
 )
 from runbook.operate.adopt.journal_choice import IDENTICAL_SUFFIX, MAX_EPOCH, NORMAL_LAG_SUFFIX, JournalChoice
-from runbook.runs.journal import Line
-from runbook.runs.replicas import JOURNAL_FILE
-from runbook.runs.signing import PUBLIC_KEY_FIELD
+from runbook.plan.transport import HOST_LOCK_PATH
 from tests.support.driver.in_process import pretend_typed
 from tests.support.errors import advice
 from tests.support.golden import golden

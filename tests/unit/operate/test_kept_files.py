@@ -7,9 +7,9 @@ from unittest import mock
 
 import pytest
 
-from runbook.model.step import Result
-from runbook.model.transport import CLAIM_NOT_RECORDED, HOST_LOCK_PATH
 from runbook.operate.wrap_up.loss_count import LossCounter
+from runbook.plan.step import Result
+from runbook.plan.transport import CLAIM_NOT_RECORDED, HOST_LOCK_PATH
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
 from tests.support.fake.takeover import reachable_by_address

@@ -10,9 +10,9 @@ import pytest
 
 from runbook.engine import undoing
 from runbook.engine.executor import Executor
-from runbook.model.reason import LAST_COPY
-from runbook.model.transport import HOST_LOCK_PATH
 from runbook.operate.snapshots import approved_data
+from runbook.plan.reason import LAST_COPY
+from runbook.plan.transport import HOST_LOCK_PATH
 from tests.support.driver.fake import FakeDriver
 from tests.support.errors import next_steps
 from tests.support.fake.takeover import reachable_by_address

@@ -10,11 +10,11 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.base.text import format_timestamp
-from runbook.guidance.outage import last_answer_time
-from runbook.model.finding import Finding, Severity
-from runbook.model.transport import HOST_LOCK_PATH
-from runbook.procedures.replay import replay_run
-from runbook.runs.directory import Run
+from runbook.engine.runs.directory import Run
+from runbook.operate.advice.outage import last_answer_time
+from runbook.operate.replay import replay_run
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.transport import HOST_LOCK_PATH
 from tests.support.colleagues import FILE, Colleagues
 from tests.support.patching import everywhere
 

@@ -19,12 +19,12 @@ from runbook.base import process
 from runbook.base.errors import Halted
 from runbook.base.waits import WAITS
 from runbook.cli.confirm import build_confirmer
-from runbook.model.finding import Finding, Severity
-from runbook.procedures.replay import replay
-from runbook.runs.directory import Run, all_runs
-from runbook.runs.journal import Journal
-from runbook.view.notify import notifier
-from runbook.view.notify.webhook_events import EventDetector
+from runbook.engine.runs.directory import Run, all_runs
+from runbook.engine.runs.journal import Journal
+from runbook.operate.replay import replay
+from runbook.operate.view.notify import notifier
+from runbook.operate.view.notify.webhook_events import EventDetector
+from runbook.plan.finding import Finding, Severity
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import EngineKilled, FaultInjector
 from tests.support.fake.world import FakeHost

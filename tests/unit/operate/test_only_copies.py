@@ -2,11 +2,11 @@
 
 import pytest
 
-from runbook.model import check_ids
-from runbook.model.kept_files import Evidence, KeepReason
-from runbook.model.stakes import Loss, ServiceLevel, Stakes
+from runbook.operate.replay import replay
 from runbook.operate.wrap_up import only_copies
-from runbook.procedures.replay import replay
+from runbook.plan import check_ids
+from runbook.plan.kept_files import Evidence, KeepReason
+from runbook.plan.stakes import Loss, ServiceLevel, Stakes
 from tests.support.journal_lines import HEADER, line, step
 
 RUN = HEADER["run"]

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import UsageError
+from runbook.operate.replay import replay
 from runbook.operate.saved_settings import apply_settings_file
-from runbook.planfile import load as planfile
-from runbook.procedures.replay import replay
+from runbook.plan.file import load as planfile
 from tests.support.driver.fake import PLAN
 
 

@@ -11,19 +11,19 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from runbook.guidance.host_facts import APART_FROM_OWN_STEPS
-from runbook.model.finding import Finding, Severity
+from runbook.engine.runs.directory import all_runs
 from runbook.operate import rollback
+from runbook.operate.advice.host_facts import APART_FROM_OWN_STEPS
+from runbook.operate.approved_plan import try_load_plan
 from runbook.operate.consent.prompt import Consent
-from runbook.procedures.etcd.steps.protect import with_edit_steps
-from runbook.procedures.registry import RESTORE, procedure_for_plan, procedure_of_run
-from runbook.procedures.replay import replay_run
-from runbook.runs.approved_plan import try_load_plan
-from runbook.runs.directory import all_runs
-from runbook.view.notify.webhook_events import EventDetector
-from runbook.view.progress.plain import PlainView
-from runbook.view.progress.table import build_table
-from runbook.view.progress.tracker import Tracker
+from runbook.operate.registry import RESTORE, procedure_for_plan, procedure_of_run
+from runbook.operate.replay import replay_run
+from runbook.operate.view.notify.webhook_events import EventDetector
+from runbook.operate.view.progress.plain import PlainView
+from runbook.operate.view.progress.table import build_table
+from runbook.operate.view.progress.tracker import Tracker
+from runbook.plan.finding import Finding, Severity
+from runbook.restore.steps.protect import with_edit_steps
 from tests.support.own_steps_team import POINTS, SNAPSHOT, Team, pause, step
 
 pytestmark = pytest.mark.slow

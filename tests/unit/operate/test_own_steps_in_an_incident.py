@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.runs.directory import all_runs
+from runbook.engine.runs.directory import all_runs
 from tests.support.fake.hosts import FaultInjector
 from tests.support.own_steps_team import Team, pause, step
 

@@ -8,15 +8,14 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.model.plan_digest import plan_digest
-from runbook.model.step import Result
-from runbook.operate import run_header
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate import approved_plan, run_header
 from runbook.operate.saved_settings import apply_settings_file
 from runbook.operate.snapshots import run_supply, snapshot_supply, store_selection
-from runbook.planfile.pinned import pinned_differences
-from runbook.runs import approved_plan
-from runbook.runs.run_history import RunHistory
-from runbook.stores.files import LocalStore
+from runbook.plan.file.pinned import pinned_differences
+from runbook.plan.plan_digest import plan_digest
+from runbook.plan.step import Result
+from runbook.snapshots.stores.files import LocalStore
 from tests.support.foreign_backups import GOOD, SHA256, plan_of
 
 

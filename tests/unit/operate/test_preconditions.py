@@ -15,11 +15,11 @@ import pytest
 
 from runbook import __version__
 from runbook.base.errors import UsageError
-from runbook.guidance import run_commands
+from runbook.engine.runs import program_source
+from runbook.engine.runs.run_history import RunHistory
 from runbook.operate import preconditions
-from runbook.procedures.etcd.procedure import PROCEDURE
-from runbook.runs import program_source
-from runbook.runs.run_history import RunHistory
+from runbook.operate.advice import run_commands
+from runbook.restore.procedure import PROCEDURE
 from tests.support.golden import golden
 from tests.support.preconditions import check_finish, check_resume, check_rollback
 

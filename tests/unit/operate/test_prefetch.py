@@ -9,9 +9,9 @@ import threading
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs
 from runbook.operate.planning import run_inputs
+from runbook.plan.plan import Plan
+from runbook.plan.step import RunInputs
 from tests.support.fake.sessions import plan
 
 

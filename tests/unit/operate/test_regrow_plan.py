@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from runbook.model.plan import Paths
 from runbook.operate.wrap_up.regrow_plan import render_rejoin_plan
-from runbook.planfile import load as planfile
+from runbook.plan.file import load as planfile
+from runbook.plan.plan import Paths
 
 NODE = {"name": "m1", "host": "cp1", "peerURLs": ["https://10.0.1.10:2380"]}
 OWN = {"etcdCert": "/root/team/client.crt", "etcdKey": "/root/team/client.key", "kubeconfig": "/root/team/admin.conf"}

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.model.fork import Forks
-from runbook.model.plan import StoreLocation
 from runbook.operate.forks import replaced_data
+from runbook.plan.fork import Forks
+from runbook.plan.plan import StoreLocation
 from tests.support.forks import BUMP, make_fork, write_record
 from tests.support.healthy_cluster import PLAN
 from tests.support.shipped_logs import History

@@ -7,18 +7,18 @@ from unittest import mock
 
 import pytest
 
-from runbook.checks.verify.restored_data import ServesRestoredData
-from runbook.checks.verify.second_cluster import NoSecondCluster
 from runbook.engine.executor import Executor
-from runbook.guidance.explanation import OLD_DATA_IS_BACK
-from runbook.guidance.next_steps import SILENT_NOW_TEXT
 from runbook.hosts.remote_command import REBOOTED_MESSAGE
-from runbook.model.states import answer_for_failure
-from runbook.model.step import Result
+from runbook.operate.advice.explanation import OLD_DATA_IS_BACK
+from runbook.operate.advice.next_steps import SILENT_NOW_TEXT
 from runbook.operate.consent import revival
+from runbook.operate.replay import replay, replay_run
+from runbook.operate.view.report.aftercare import list_verified
 from runbook.operate.wrap_up import only_copies
-from runbook.procedures.replay import replay, replay_run
-from runbook.view.report.aftercare import list_verified
+from runbook.plan.states import answer_for_failure
+from runbook.plan.step import Result
+from runbook.restore.checks.verify.restored_data import ServesRestoredData
+from runbook.restore.checks.verify.second_cluster import NoSecondCluster
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.machine import MANIFEST
 from tests.support.patching import everywhere

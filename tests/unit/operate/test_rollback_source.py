@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from runbook.base.errors import Refused, RunbookError, UsageError
-from runbook.guidance import run_commands
-from runbook.model.generation import OLD_DATA, GenerationOptions
-from runbook.model.kept_files import KeepReason
+from runbook.operate.advice import run_commands
+from runbook.operate.replay import replay
 from runbook.operate.rollback import RollbackOptions, _require_usable_source
-from runbook.procedures.replay import replay
+from runbook.plan.generation import OLD_DATA, GenerationOptions
+from runbook.plan.kept_files import KeepReason
 from tests.support.driver.in_process import pretend_typed
 from tests.support.fake.sessions import RUN, Simulation, plan
 from tests.support.fake.sweep import no_checks

@@ -19,18 +19,18 @@ import pytest
 
 from runbook import __version__
 from runbook.base import age_keys, scratch
-from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
-from runbook.checks.surveyed import SurveyAnswers
-from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs, Upload
+from runbook.control_plane.checks.surveyed import SurveyAnswers
+from runbook.engine.runs.directory import Run, all_runs
 from runbook.operate.planning import run_inputs
 from runbook.operate.planning.digest import adds_content
+from runbook.operate.replay import replay_run
 from runbook.operate.snapshots import approved_data
-from runbook.procedures.replay import replay_run
-from runbook.runs.directory import Run, all_runs
-from runbook.stores.files import LocalStore
-from runbook.stores.sidecar import SUFFIX
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.plan import Plan
+from runbook.plan.step import RunInputs, Upload
+from runbook.restore.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.snapshots.stores.files import LocalStore
+from runbook.snapshots.stores.sidecar import SUFFIX
 from tests.support.driver.base import TypedCommand
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FaultInjector, Job

@@ -10,16 +10,16 @@ import json
 
 import pytest
 
-from runbook.model.reason import MORE_AT_STAKE
-from runbook.model.step import Result
+from runbook.engine.runs.directory import all_runs
+from runbook.operate import journalled_stakes
 from runbook.operate.consent.checking import RunChecks
 from runbook.operate.consent.guard import Guard
 from runbook.operate.consent.last_look import LastLook
 from runbook.operate.consent.prompt import WAIT_SECONDS
 from runbook.operate.operation import EtcdOperation
-from runbook.procedures.registry import RESTORE
-from runbook.runs import journalled_stakes
-from runbook.runs.directory import all_runs
+from runbook.operate.registry import RESTORE
+from runbook.plan.reason import MORE_AT_STAKE
+from runbook.plan.step import Result
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FakeHosts
 from tests.support.waiting_cluster import WaitingCluster

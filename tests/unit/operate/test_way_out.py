@@ -11,14 +11,14 @@ import pytest
 
 from benchmarks.cockpit import dead
 from runbook.base.errors import UsageError
-from runbook.checks.preflight import snapshot_integrity
-from runbook.model.command_lines import triage_command
-from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Snapshot, Tools
-from runbook.model.step import RunInputs, Target
-from runbook.model.trouble import HostFailureCause
 from runbook.operate.planning.preflight import advice_without_silent_nodes
 from runbook.operate.planning.run_inputs import exclude_nodes
+from runbook.plan.command_lines import triage_command
+from runbook.plan.finding import Finding, Severity
+from runbook.plan.plan import Snapshot, Tools
+from runbook.plan.step import RunInputs, Target
+from runbook.plan.trouble import HostFailureCause
+from runbook.restore.checks.preflight import snapshot_integrity
 from tests.support.fake.sessions import RUN_INPUTS, plan
 
 ON_M1 = Snapshot("host://m1/s.db", Path("/s.db"), "m1")

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.model.webhook import SecretFrom, Webhook
 from runbook.operate.planning.webhook_ports import find_unreachable_webhooks
+from runbook.plan.webhook import SecretFrom, Webhook
 from tests.support.healthy_cluster import PLAN
 
 

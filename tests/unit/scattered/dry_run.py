@@ -13,15 +13,15 @@ import yaml
 
 from runbook.base.errors import Refused
 from runbook.base.layout import UNLIMITED
-from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.etcd_files.format import content
-from runbook.members.recovery.disks import Disk
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
 from runbook.operate.snapshots import recovered_snapshot
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
-from runbook.planfile.load import load
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.plan.file.load import load
+from runbook.plan.plan import Plan
+from runbook.plan.step import RunInputs
+from runbook.restore.checks.preflight.data_loss import WhatIsLost
+from runbook.snapshots.etcd_files.format import content
+from runbook.snapshots.members.recovery.disks import Disk
 from tests.support.backup_plan import NODES
 from tests.support.questions import summarize_restore
 

@@ -13,12 +13,12 @@ from pathlib import Path
 from unittest import mock
 
 from runbook.base.errors import Refused
-from runbook.etcd_files.format import content
-from runbook.model.fork import Fork, Forks
-from runbook.model.generation import REVISION_MARGIN, round_up_bump
 from runbook.operate.snapshots import snapshot_supply
-from runbook.sources.foreign.belonging import WantedCluster
-from runbook.stores import fork_records
+from runbook.plan.fork import Fork, Forks
+from runbook.plan.generation import REVISION_MARGIN, round_up_bump
+from runbook.snapshots.etcd_files.format import content
+from runbook.snapshots.sources.foreign.belonging import WantedCluster
+from runbook.snapshots.stores import fork_records
 from runbook.triage import search
 from tests.support import seeds
 from tests.unit.scattered import dry_run

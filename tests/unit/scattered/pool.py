@@ -22,8 +22,8 @@ from unittest import mock
 from runbook.backup.follow.follower import Follower
 from runbook.drill import programs
 from runbook.drill.sandbox import sandbox
-from runbook.model.generation import REVISION_MARGIN, round_up_bump
-from runbook.stores.files import LocalStore
+from runbook.plan.generation import REVISION_MARGIN, round_up_bump
+from runbook.snapshots.stores.files import LocalStore
 from tests.support import cluster_data, seeds
 from tests.support.backup_plan import make_backup_plan
 from tests.support.cron_backups import authority

@@ -4,10 +4,10 @@ from itertools import product
 
 import pytest
 
-from runbook.etcd_files.format import content
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
-from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import copy_from_content
+from runbook.snapshots.etcd_files.format import content
+from runbook.snapshots.sources.copies import lineage
+from runbook.snapshots.sources.copies.copy import copy_from_content
 from tests.support import seeds
 from tests.support.following import FollowedStore
 from tests.support.store import FilledStore

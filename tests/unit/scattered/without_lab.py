@@ -15,22 +15,22 @@ from unittest import mock
 
 from runbook.base import age_keys
 from runbook.base.errors import Refused
-from runbook.discovery import init, stored_snapshot
-from runbook.members.recovery.disks import CopiedDisk
-from runbook.model.plan import Ssh
-from runbook.sources.copies import reading
-from runbook.sources.copies.search import Hit, Listing
-from runbook.sources.opening import held_copy
-from runbook.stores.base import StoreTrouble
-from runbook.stores.files import LocalStore
-from runbook.survey.cause import Cure
-from runbook.survey.copies import own_snapshots
-from runbook.survey.copies.backups import Backups, SearchedHost
-from runbook.survey.copies.disk_copies import SetAsideDirectory
-from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
-from runbook.survey.facts.setup import DatabaseOnDisk, FileStat
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies import own_snapshots
+from runbook.control_plane.facts.copies.backups import Backups, SearchedHost
+from runbook.control_plane.facts.copies.disk_copies import SetAsideDirectory
+from runbook.control_plane.facts.records import Facts, HostFacts
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState
+from runbook.control_plane.facts.records.setup import DatabaseOnDisk, FileStat
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.plan.plan import Ssh
+from runbook.snapshots.members.recovery.disks import CopiedDisk
+from runbook.snapshots.sources.copies import reading
+from runbook.snapshots.sources.copies.search import Hit, Listing
+from runbook.snapshots.sources.opening import held_copy
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.files import LocalStore
+from runbook.triage.plan_writing import init, stored_snapshot
 from runbook.triage.run import replay
 from runbook.triage.search import CopySearch
 from runbook.triage.ways.restoring import find_source

@@ -5,15 +5,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base.errors import NextStep
-from runbook.model.plan import Node
-from runbook.model.services import API_SERVER as API
-from runbook.model.services import COMPONENTS as PODS
-from runbook.model.services import ETCD
-from runbook.supervisors.observation import Exit
-from runbook.survey.cause import Cure
-from runbook.survey.facts import Facts
-from runbook.survey.facts.client import ApiState
-from runbook.survey.facts.etcd import (
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records import Facts
+from runbook.control_plane.facts.records.client import ApiState
+from runbook.control_plane.facts.records.etcd import (
     ClusterFacts,
     MemberDataState,
     MemberFacts,
@@ -21,10 +16,15 @@ from runbook.survey.facts.etcd import (
     NamespaceDeletion,
     OtherSource,
 )
-from runbook.survey.facts.kubelet import KUBELET, RUNTIME
-from runbook.survey.facts.machine import DatabaseFile
-from runbook.survey.facts.member import MemberState
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.records.kubelet import KUBELET, RUNTIME
+from runbook.control_plane.facts.records.machine import DatabaseFile
+from runbook.control_plane.facts.records.member import MemberState
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.control_plane.supervisors.observation import Exit
+from runbook.plan.plan import Node
+from runbook.plan.services import API_SERVER as API
+from runbook.plan.services import COMPONENTS as PODS
+from runbook.plan.services import ETCD
 from runbook.triage import decision
 from runbook.triage import warnings as warning_rules
 from runbook.triage.run import replay

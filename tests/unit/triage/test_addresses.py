@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from runbook.base.plain_data import to_plain
-from runbook.cluster.identity import BY_WORKLOADS
-from runbook.model.repairs import Readdress, Reissue, Renew
-from runbook.survey.moved_hosts import find_moved_hosts
+from runbook.control_plane.facts.moved_hosts import find_moved_hosts
+from runbook.hosts.programs.identity import BY_WORKLOADS
+from runbook.plan.repairs import Readdress, Reissue, Renew
 from runbook.triage.decision import WAYS, decide
 from runbook.triage.report import TriageReport
 from runbook.triage.situation import Situation

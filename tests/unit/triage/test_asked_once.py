@@ -6,21 +6,21 @@ from dataclasses import replace
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.checks.preflight import client_access, etcd_tools
-from runbook.checks.preflight.members import Members
-from runbook.checks.runner import inspect
-from runbook.checks.static_pods.manifests import Manifests
-from runbook.cluster import node_listing
-from runbook.discovery import init, surveying
-from runbook.model.check import CheckList
-from runbook.model.plan import Ssh
-from runbook.model.step import Target
-from runbook.sources.copies.search import SEARCH_SCRIPT
-from runbook.supervisors.static_pods import manifest_files
-from runbook.survey import saved
-from runbook.survey.discovering import data
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts import saved
+from runbook.control_plane.facts.discovering import data
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.control_plane.supervisors.static_pods import manifest_files
+from runbook.hosts.programs import node_listing
+from runbook.plan.check import CheckList
+from runbook.plan.plan import Ssh
+from runbook.plan.step import Target
+from runbook.restore.checks.preflight import client_access, etcd_tools
+from runbook.restore.checks.preflight.members import Members
+from runbook.restore.checks.runner import inspect
+from runbook.restore.checks.static_pods.manifests import Manifests
+from runbook.snapshots.sources.copies.search import SEARCH_SCRIPT
 from runbook.triage import examine, membership
+from runbook.triage.plan_writing import init, surveying
 from tests.support.discovered_hosts import IPS, Machines, cluster, places, with_edited_manifest
 from tests.support.fake.clock import FakeClock
 from tests.support.healthy_cluster import PLAN, RUN_INPUTS, HealthyHosts, not_ok, plain_argv

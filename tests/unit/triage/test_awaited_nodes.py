@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from runbook.control_plane.facts.cause import Cure
+from runbook.engine.runs.directory import Run
+from runbook.operate.replay import replay
 from runbook.operate.selection.run_selection import LocalRun
-from runbook.procedures.replay import replay
-from runbook.runs.directory import Run
-from runbook.survey.cause import Cure
 from runbook.triage import awaited_nodes
 from tests.support.fake.sessions import RUN, Simulation, plan
 from tests.support.live_triage import live  # noqa: F401

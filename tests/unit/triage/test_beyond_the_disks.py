@@ -7,15 +7,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.cluster import outside_members
-from runbook.cluster.identity import Identity
-from runbook.cluster.member_database import StoredMember
-from runbook.etcd_files.format.content import Content
-from runbook.model.step import Result, Target
-from runbook.survey.cause import Cure
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import MemberDataState, OtherSource
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.etcd import MemberDataState, OtherSource
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.hosts.programs import outside_members
+from runbook.hosts.programs.identity import Identity
+from runbook.hosts.programs.member_database import StoredMember
+from runbook.plan.step import Result, Target
+from runbook.snapshots.etcd_files.format.content import Content
 from runbook.triage import given_snapshot, unnamed_hosts
 from runbook.triage.decision import RESTORES
 from runbook.triage.disk_reading import mark_members_with_own_writes

@@ -8,15 +8,15 @@ from pathlib import Path
 import jsonschema
 import pytest
 
-from runbook.discovery.draft import Draft
-from runbook.model import repair_order
-from runbook.model.repairs import Add, repairs_for_journal, repairs_in_header
-from runbook.planfile.load import read
-from runbook.survey import saved
-from runbook.survey.cause import Cure
-from runbook.survey.copies.history_contents import compare_histories
-from runbook.survey.facts.etcd import CompetingHistory, MemberListEntry, ObjectSample
+from runbook.control_plane.facts import saved
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies.history_contents import compare_histories
+from runbook.control_plane.facts.records.etcd import CompetingHistory, MemberListEntry, ObjectSample
+from runbook.plan import repair_order
+from runbook.plan.file.load import read
+from runbook.plan.repairs import Add, repairs_for_journal, repairs_in_header
 from runbook.triage.choices import list_choices
+from runbook.triage.plan_writing.draft import Draft
 from runbook.triage.repair_plans import render_plan
 from runbook.triage.run import replay
 from tests.support import members as real

@@ -14,22 +14,22 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.base.errors import NotFound
-from runbook.etcd_files.format.content import read as content_of
-from runbook.etcd_files.objects.index import Index
-from runbook.members.followed.restoring import find_bases_of_any_tool
-from runbook.model.plan import Plan
-from runbook.model.repairs import Undelete
-from runbook.model.snapshot_url import parse_reference
-from runbook.operate.undelete.deletion_sources import DeletionSources
-from runbook.sources import earlier_backups, selection
-from runbook.sources.copies.copy import Copy, RaftPosition
-from runbook.sources.copies.in_store import StoreFiles
-from runbook.sources.copies.reading import BackupReader
-from runbook.sources.foreign.belonging import WantedCluster
-from runbook.sources.opening import held_copy
-from runbook.stores.base import StoreTrouble
-from runbook.stores.files import LocalStore
-from runbook.survey import saved
+from runbook.control_plane.facts import saved
+from runbook.plan.plan import Plan
+from runbook.plan.repairs import Undelete
+from runbook.plan.snapshot_url import parse_reference
+from runbook.revert.preparation.deletion_sources import DeletionSources
+from runbook.snapshots.etcd_files.format.content import read as content_of
+from runbook.snapshots.etcd_files.objects.index import Index
+from runbook.snapshots.members.followed.restoring import find_bases_of_any_tool
+from runbook.snapshots.sources import earlier_backups, selection
+from runbook.snapshots.sources.copies.copy import Copy, RaftPosition
+from runbook.snapshots.sources.copies.in_store import StoreFiles
+from runbook.snapshots.sources.copies.reading import BackupReader
+from runbook.snapshots.sources.foreign.belonging import WantedCluster
+from runbook.snapshots.sources.opening import held_copy
+from runbook.snapshots.stores.base import StoreTrouble
+from runbook.snapshots.stores.files import LocalStore
 from runbook.triage.restores import _describe_search
 from runbook.triage.run import replay
 from runbook.triage.ways.restoring import find_source

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.survey.cause import Cure
-from runbook.survey.facts import NotChecked
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records import NotChecked
 from tests.unit.triage.sketches import cluster, facts_of, replay
 
 CRASH = "fatal error: runtime: out of memory"

@@ -11,13 +11,13 @@ import pytest
 
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
-from runbook.members.recovery.disks import CopiedDisk
-from runbook.members.recovery.history import LogEvent
-from runbook.survey.cause import Cure
-from runbook.survey.copies.deletions import find_deletions
-from runbook.survey.copies.member_data import judge_disks
-from runbook.survey.facts.etcd import MemberDataState, NamespaceDeletion
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies.deletions import find_deletions
+from runbook.control_plane.facts.copies.member_data import judge_disks
+from runbook.control_plane.facts.records.etcd import MemberDataState, NamespaceDeletion
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.snapshots.members.recovery.disks import CopiedDisk
+from runbook.snapshots.members.recovery.history import LogEvent
 from runbook.triage.decision import RESTORES
 from runbook.triage.report import TriageReport
 from runbook.triage.way import LostWrites

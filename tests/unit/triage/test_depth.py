@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.model.plan import Plan
-from runbook.model.step import Result, RunInputs, Target
-from runbook.survey.facts.etcd import MemberDataState
+from runbook.control_plane.facts.records.etcd import MemberDataState
+from runbook.plan.plan import Plan
+from runbook.plan.step import Result, RunInputs, Target
 from runbook.triage import depth, etcd_hashes
 from tests.unit.triage.sketches import DELETED, NEEDED, cluster, decide, situation
 

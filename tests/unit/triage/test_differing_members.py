@@ -8,9 +8,9 @@ import shutil
 import pytest
 
 from runbook.base.errors import Refused
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies import history_contents
 from runbook.operate.late_rollback.rollback_source import SetAsideData
-from runbook.survey.cause import Cure
-from runbook.survey.copies import history_contents
 from runbook.triage.choices import list_choices
 from tests.support import members as real
 from tests.support.final_count import count

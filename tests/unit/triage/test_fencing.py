@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.survey.cause import Cure
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
 from runbook.triage.decision import with_fence_first
 from tests.unit.triage.sketches import REPAIRS, STATES, changed, cluster, decide, work_of
 

@@ -6,20 +6,20 @@ from dataclasses import dataclass, replace
 
 import pytest
 
-from runbook.checks.repair.newer_data import DiskComparison, JoiningData, NewerData
-from runbook.checks.surveyed import SurveyAnswers
-from runbook.etcd_files.wal import records
-from runbook.etcd_files.wal.requests import DELETE
-from runbook.members.recovery.disks import CopiedDisk
-from runbook.members.recovery.forked_member import OwnWrites
-from runbook.model.finding import Severity
-from runbook.model.repairs import Add, Remove, Replace
-from runbook.model.step import RunInputs
-from runbook.survey import saved
-from runbook.survey.cause import Cure
-from runbook.survey.copies.history_contents import compare_histories
-from runbook.survey.copies.member_data import judge_disks
-from runbook.survey.facts.etcd import MemberDataState
+from runbook.control_plane.checks.surveyed import SurveyAnswers
+from runbook.control_plane.facts import saved
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies.history_contents import compare_histories
+from runbook.control_plane.facts.copies.member_data import judge_disks
+from runbook.control_plane.facts.records.etcd import MemberDataState
+from runbook.plan.finding import Severity
+from runbook.plan.repairs import Add, Remove, Replace
+from runbook.plan.step import RunInputs
+from runbook.repair.checks.newer_data import DiskComparison, JoiningData, NewerData
+from runbook.snapshots.etcd_files.wal import records
+from runbook.snapshots.etcd_files.wal.requests import DELETE
+from runbook.snapshots.members.recovery.disks import CopiedDisk
+from runbook.snapshots.members.recovery.forked_member import OwnWrites
 from runbook.triage.last_history import with_last_history
 from runbook.triage.run import replay
 from tests.support.repair_plans import plan

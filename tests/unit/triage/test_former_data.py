@@ -6,8 +6,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.etcd_files.format.position import Position
-from runbook.model.step import Result, RunInputs, Target
+from runbook.plan.step import Result, RunInputs, Target
+from runbook.snapshots.etcd_files.format.position import Position
 from runbook.triage.former_data import find_former_directories
 from tests.support.healthy_cluster import PLAN
 from tests.support.members import cluster

@@ -16,21 +16,21 @@ from runbook.base.errors import HostLocked, Refused, format_closing
 from runbook.base.layout import Screen
 from runbook.cli import triage as command
 from runbook.cli.main import cli
-from runbook.discovery.draft import Draft
-from runbook.discovery.init import InitRequest, ask_hosts, draft_hosts, make_plan_from
-from runbook.discovery.planned_paths import with_planned_credentials
-from runbook.discovery.repeating import repeat_with_hosts
-from runbook.model.command_lines import triage_command
-from runbook.model.host_lock import LockHolder
-from runbook.model.plan import FreshHosts, Paths
-from runbook.model.repairs import Undelete, repair_from_values
-from runbook.planfile.load import load, load_with_warnings, validate
-from runbook.stores.known_location import find_location
-from runbook.survey.cause import Cure
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.setup import HostSetup
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.setup import HostSetup
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.plan.command_lines import triage_command
+from runbook.plan.file.load import load, load_with_warnings, validate
+from runbook.plan.host_lock import LockHolder
+from runbook.plan.plan import FreshHosts, Paths
+from runbook.plan.repairs import Undelete, repair_from_values
+from runbook.snapshots.stores.known_location import find_location
 from runbook.triage.examine import require_unlocked
+from runbook.triage.plan_writing.draft import Draft
+from runbook.triage.plan_writing.init import InitRequest, ask_hosts, draft_hosts, make_plan_from
+from runbook.triage.plan_writing.planned_paths import with_planned_credentials
+from runbook.triage.plan_writing.repeating import repeat_with_hosts
 from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
 from runbook.triage.way import Way

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.model.services import API_AND_CONTROLLERS
-from runbook.planfile.repair import MAX_REPAIRS
-from runbook.survey.analyzing import ANALYZER_FAILED
-from runbook.survey.cause import Cure
-from runbook.survey.facts import NotChecked
-from runbook.survey.facts.etcd import COPIED, Advice, MemberDataState, UnnamedMember
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.analyzing import ANALYZER_FAILED
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records import NotChecked
+from runbook.control_plane.facts.records.etcd import COPIED, Advice, MemberDataState, UnnamedMember
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.plan.file.repair import MAX_REPAIRS
+from runbook.plan.services import API_AND_CONTROLLERS
 from runbook.triage import decision
 from runbook.triage.situation import Situation
 from runbook.triage.ways.investigate import list_restarts_afterwards

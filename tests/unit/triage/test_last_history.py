@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.sources.copies.copy import CopyKind, CopyState
-from runbook.survey import saved
-from runbook.survey.cause import Cure
-from runbook.survey.copies.history_contents import compare_histories
-from runbook.survey.copies.member_data import judge_disks
-from runbook.survey.facts.etcd import LastHistory, MemberDataState
-from runbook.survey.facts.snapshot import FoundCopy, SnapshotCandidate
+from runbook.control_plane.facts import saved
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies.history_contents import compare_histories
+from runbook.control_plane.facts.copies.member_data import judge_disks
+from runbook.control_plane.facts.records.etcd import LastHistory, MemberDataState
+from runbook.control_plane.facts.records.snapshot import FoundCopy, SnapshotCandidate
+from runbook.snapshots.sources.copies.copy import CopyKind, CopyState
 from runbook.triage.choices import find_only_choice
 from runbook.triage.last_history import with_last_history
 from runbook.triage.run import replay

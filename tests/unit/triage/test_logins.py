@@ -9,14 +9,14 @@ import pytest
 
 from runbook.base import invocation
 from runbook.base.errors import UsageError
-from runbook.discovery import failed_logins
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.etcd import Advice, MemberDataState
+from runbook.control_plane.facts.records.setup import HostSetup
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
 from runbook.operate.selection import run_selection
-from runbook.survey.cause import Cure
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import Advice, MemberDataState
-from runbook.survey.facts.setup import HostSetup
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.plan.trouble import HostFailure, HostFailureCause
+from runbook.triage.plan_writing import failed_logins
 from tests.support.driver.in_process import pretend_typed
 from tests.support.triage_reports import check_report
 from tests.unit.triage.sketches import changed, cluster, report

@@ -3,12 +3,12 @@
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.discovery.init import InitRequest
 from runbook.hosts.remote_command import unanswered_result
-from runbook.model.plan import Ssh
-from runbook.model.trouble import HostFailure, HostFailureCause
+from runbook.plan.plan import Ssh
+from runbook.plan.trouble import HostFailure, HostFailureCause
 from runbook.triage.examine import TriageOptions
 from runbook.triage.other_hosts import HostFinder, HostLead
+from runbook.triage.plan_writing.init import InitRequest
 from runbook.triage.run import run_triage
 from tests.support.discovered_hosts import Machines
 from tests.support.driver import discovery

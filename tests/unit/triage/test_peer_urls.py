@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.survey.cause import Cure
+from runbook.control_plane.facts.cause import Cure
 from runbook.triage.decision import decide, is_restore_needless
 from runbook.triage.situation import Situation
 from tests.support.survey_cases import facts_of

@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight.services_start import ServicesStart
-from runbook.checks.repair.quorum import TRIAGE, Quorum
-from runbook.cluster.ports import REACH_SCRIPT
-from runbook.model.finding import Finding, Severity
-from runbook.supervisors.static_pods import manifest_files
-from runbook.survey import saved
-from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.etcd import MemberDataState
+from runbook.control_plane.facts import saved
+from runbook.control_plane.facts.records import Facts, HostFacts
+from runbook.control_plane.facts.records.etcd import MemberDataState
+from runbook.control_plane.supervisors.static_pods import manifest_files
+from runbook.hosts.programs.ports import REACH_SCRIPT
+from runbook.plan.finding import Finding, Severity
+from runbook.repair.checks.quorum import TRIAGE, Quorum
+from runbook.restore.checks.preflight.services_start import ServicesStart
 from runbook.triage import plan_checks, run
 from tests.support.discovered_hosts import with_edited_manifest
 from tests.support.fake.clock import FakeClock

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from runbook.discovery import init
-from runbook.discovery.draft import Draft
-from runbook.planfile.load import load, read
-from runbook.survey.cause import Cure
-from runbook.survey.facts.kubelet import RUNTIME
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records.kubelet import RUNTIME
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.plan.file.load import load, read
 from runbook.triage.choices import list_choices
+from runbook.triage.plan_writing import init
+from runbook.triage.plan_writing.draft import Draft
 from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.restores import with_plan
 from tests.support.driver.discovery import ALL, DiscoveryDriver

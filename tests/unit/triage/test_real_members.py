@@ -9,17 +9,17 @@ from collections.abc import Sequence
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS, Setup
-from runbook.etcd_files.wal import records
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies import orphan_logs
+from runbook.control_plane.facts.copies.disk_copies import CopyOffer
+from runbook.control_plane.facts.exits import find_exit_cause
+from runbook.control_plane.facts.records.etcd import COPIED, EMPTIED, MemberDataState
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.control_plane.supervisors.static_pods.observer import parse_exit
+from runbook.hosts.programs.identity import BY_KUBEADM, BY_WORKLOADS, Setup
 from runbook.operate.late_rollback.rollback_source import SetAsideData
-from runbook.sources.copies.copy import Copy
-from runbook.supervisors.static_pods.observer import parse_exit
-from runbook.survey.cause import Cure
-from runbook.survey.copies import orphan_logs
-from runbook.survey.copies.disk_copies import CopyOffer
-from runbook.survey.exits import find_exit_cause
-from runbook.survey.facts.etcd import COPIED, EMPTIED, MemberDataState
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.snapshots.etcd_files.wal import records
+from runbook.snapshots.sources.copies.copy import Copy
 from runbook.triage.report import TriageReport
 from runbook.triage.ways.replace_member import find_members_to_replace
 from tests.support import members as real

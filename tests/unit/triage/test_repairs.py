@@ -8,19 +8,19 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.repair.walk import RepairSimulation
-from runbook.cluster import etcd
-from runbook.discovery.draft import Draft
-from runbook.model import command_lines, repair_order
-from runbook.model.plan_digest import plan_digest
-from runbook.model.repairs import Restart, repairs_for_journal, repairs_in_header
-from runbook.planfile import load as planfile
-from runbook.procedures.etcd.repair.base import RepairStep
-from runbook.procedures.etcd.repair.sequence import build_procedure
-from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import ClusterFacts, MemberDataState
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.hosts.programs import etcd
+from runbook.plan import command_lines, repair_order
+from runbook.plan.file import load as planfile
+from runbook.plan.plan_digest import plan_digest
+from runbook.plan.repairs import Restart, repairs_for_journal, repairs_in_header
+from runbook.repair.checks.walk import RepairSimulation
+from runbook.repair.sequence import build_procedure
+from runbook.repair.steps.base import RepairStep
 from runbook.triage import repair_plans
+from runbook.triage.plan_writing.draft import Draft
 from runbook.triage.report import TriageReport
 from runbook.triage.ways.investigate import list_investigation_steps, list_restarts_afterwards
 from runbook.triage.ways.restoring import plan_preparation

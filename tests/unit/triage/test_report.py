@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.survey import saved
-from runbook.survey.analyzing import Analyzer
-from runbook.survey.subjects import analyzers, catalogue
+from runbook.control_plane.facts import saved
+from runbook.control_plane.facts.analyzing import Analyzer
+from runbook.control_plane.facts.subjects import analyzers, catalogue
 from runbook.triage import situation
 from tests.support.driver.in_process import invoke
 from tests.support.healthy_facts import healthy_facts

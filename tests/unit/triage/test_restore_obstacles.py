@@ -2,7 +2,7 @@
 
 import pytest
 
-from runbook.survey import saved
+from runbook.control_plane.facts import saved
 from runbook.triage.run import replay
 from runbook.triage.ways import restoring
 from tests.support.survey_cases import facts_of

@@ -12,11 +12,11 @@ import pytest
 from runbook.base import sshsig
 from runbook.base.errors import Refused
 from runbook.base.text import rfc3339
-from runbook.cluster.identity import Identity
-from runbook.members.recovery import as_copy
+from runbook.control_plane.facts.copies.disk_copies import SetAsideDirectory
+from runbook.hosts.programs.identity import Identity
 from runbook.operate.snapshots.snapshot_supply import local_snapshot
-from runbook.stores.sidecar import with_signature
-from runbook.survey.copies.disk_copies import SetAsideDirectory
+from runbook.snapshots.members.recovery import as_copy
+from runbook.snapshots.stores.sidecar import with_signature
 from tests.support.cluster_data import CONFIG, NAMESPACE, UID, namespace_json
 from tests.support.following import FollowedStore
 from tests.support.local_copies import with_copies

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.survey.cause import Cure
-from runbook.survey.facts.services import FormerManifest, FormerManifestChoice
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.records.services import FormerManifest, FormerManifestChoice
 from runbook.triage.decision import WAYS, decide
 from runbook.triage.report import TriageReport
 from runbook.triage.situation import Situation

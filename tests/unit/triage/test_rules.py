@@ -6,17 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from runbook.discovery.draft import Draft
-from runbook.model.plan import Worker
-from runbook.planfile.load import load
-from runbook.survey.cause import NEEDS_TO_RUN_ETCD, Cure
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.client import Route, Routes
-from runbook.survey.facts.kubelet import Daemon, Kubelet
-from runbook.survey.facts.nodes import LeaseState, Nodes, NodeState
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.cause import NEEDS_TO_RUN_ETCD, Cure
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.client import Route, Routes
+from runbook.control_plane.facts.records.kubelet import Daemon, Kubelet
+from runbook.control_plane.facts.records.nodes import LeaseState, Nodes, NodeState
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.plan.file.load import load
+from runbook.plan.plan import Worker
 from runbook.triage import decision
 from runbook.triage.decision import RESTORES, WAYS
+from runbook.triage.plan_writing.draft import Draft
 from runbook.triage.repair_plans import PlanWriter
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank

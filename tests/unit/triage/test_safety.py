@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from runbook.etcd_files.wal.reader import WalReader
-from runbook.members.recovery.disks import CopiedDisk
-from runbook.procedures.etcd.repair.sequence import build_procedure
-from runbook.survey.cause import Cure
-from runbook.survey.copies.member_data import judge_disks
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies.member_data import judge_disks
+from runbook.repair.sequence import build_procedure
+from runbook.snapshots.etcd_files.wal.reader import WalReader
+from runbook.snapshots.members.recovery.disks import CopiedDisk
 from runbook.triage.disk_reading import _with_alarms
 from tests.unit.triage.sketches import cluster, decide, work_of
 

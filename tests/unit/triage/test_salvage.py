@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.survey.facts.etcd import MemberDataState
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.records.etcd import MemberDataState
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
 from tests.unit.triage.sketches import changed, cluster, decide
 
 

@@ -7,12 +7,12 @@ import pyrage
 import pytest
 
 from runbook.base.age_keys import IDENTITY_VARIABLE
-from runbook.discovery import draft as drafting
-from runbook.sources.copies.copy import CopyKind, CopyState
-from runbook.survey import saved
-from runbook.survey.facts.snapshot import FoundCopy
+from runbook.control_plane.facts import saved
+from runbook.control_plane.facts.records.snapshot import FoundCopy
+from runbook.snapshots.sources.copies.copy import CopyKind, CopyState
 from runbook.triage import run
 from runbook.triage.grouping import merge_sentences
+from runbook.triage.plan_writing import draft as drafting
 from runbook.triage.warnings import find_warnings
 from tests.support import live_triage
 from tests.support.driver.in_process import invoke

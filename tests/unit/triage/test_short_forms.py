@@ -7,11 +7,11 @@ import pytest
 
 from runbook.base.errors import NextStep
 from runbook.base.layout import UNLIMITED
-from runbook.sources.copies.copy import CopyKind, CopyState
-from runbook.supervisors.observation import Exit
-from runbook.survey.cause import Cure
-from runbook.survey.causes.exits import UNKNOWN
-from runbook.survey.facts.snapshot import FoundCopy, SnapshotCandidate
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.causes.exits import UNKNOWN
+from runbook.control_plane.facts.records.snapshot import FoundCopy, SnapshotCandidate
+from runbook.control_plane.supervisors.observation import Exit
+from runbook.snapshots.sources.copies.copy import CopyKind, CopyState
 from runbook.triage.grouping import describe_evidence
 from runbook.triage.newer_copies import NewerOption
 from runbook.triage.run import replay

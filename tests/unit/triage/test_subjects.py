@@ -1,7 +1,7 @@
 """However short a quote gets, the screen has the name that the remedy needs, and one cause of four pods stands once."""
 
 from runbook.base.layout import Screen
-from runbook.model.services import COMPONENTS
+from runbook.plan.services import COMPONENTS
 from runbook.triage.decision import decide
 from runbook.triage.situation import Situation
 from runbook.triage.verdict import Brevity, VerdictScreen

@@ -9,21 +9,21 @@ from pathlib import Path
 
 import pytest
 
-from runbook.cluster.divergence import RevisionPoint
-from runbook.cluster.etcd import HashKV, answering_endpoints
-from runbook.cluster.kubernetes import KubeNode
-from runbook.discovery.draft import Draft
-from runbook.members.recovery.fingerprint import Fingerprint
-from runbook.model.plan import Plan
-from runbook.model.step import Result
-from runbook.survey.cause import Cure
-from runbook.survey.copies import hashes
-from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import MemberDataState, MemberListEntry
-from runbook.survey.facts.member import MemberState
-from runbook.survey.facts.setup import RegisteredNodes
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies import hashes
+from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records.etcd import MemberDataState, MemberListEntry
+from runbook.control_plane.facts.records.member import MemberState
+from runbook.control_plane.facts.records.setup import RegisteredNodes
+from runbook.hosts.programs.divergence import RevisionPoint
+from runbook.hosts.programs.etcd import HashKV, answering_endpoints
+from runbook.hosts.programs.kubernetes import KubeNode
+from runbook.plan.plan import Plan
+from runbook.plan.step import Result
+from runbook.snapshots.members.recovery.fingerprint import Fingerprint
 from runbook.triage import membership
 from runbook.triage.disk_reading import _with_alarms
+from runbook.triage.plan_writing.draft import Draft
 from tests.support.local_copies import listing
 from tests.unit.triage.sketches import cluster, decide, facts_of
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.cluster.data_location import DataLocation, OpenDatabase
-from runbook.cluster.mounts import UnmountedDisk
-from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import MemberDataState
-from runbook.survey.facts.snapshot import SnapshotCandidate
-from runbook.survey.members import EtcdProcess
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.members import EtcdProcess
+from runbook.control_plane.facts.records.etcd import MemberDataState
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.hosts.programs.data_location import DataLocation, OpenDatabase
+from runbook.hosts.programs.mounts import UnmountedDisk
 from runbook.triage import unexamined
 from runbook.triage.decision import with_fence_first
 from tests.unit.triage.sketches import cluster, decide, facts_of, problem_ids

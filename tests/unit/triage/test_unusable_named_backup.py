@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from runbook.discovery.snapshot_argument import complete_snapshot
-from runbook.survey.cause import ProblemSeverity
-from runbook.survey.facts.snapshot import SnapshotCandidate, UnreadSource
+from runbook.control_plane.facts.cause import ProblemSeverity
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate, UnreadSource
+from runbook.triage.plan_writing.snapshot_argument import complete_snapshot
 from runbook.triage.situation import Situation
 from tests.support.healthy_facts import healthy_facts
 from tests.support.local_copies import read_named_snapshot

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from runbook.cluster.identity import BY_WORKLOADS
-from runbook.etcd_files.format.position import Position
-from runbook.members.recovery.disks import CopiedDisk, DiskState, DiskVerdict
-from runbook.survey.cause import Cure
-from runbook.survey.copies import deletions, member_data
-from runbook.survey.facts.etcd import MemberDataState
-from runbook.survey.facts.snapshot import SnapshotCandidate
+from runbook.control_plane.facts.cause import Cure
+from runbook.control_plane.facts.copies import deletions, member_data
+from runbook.control_plane.facts.records.etcd import MemberDataState
+from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
+from runbook.hosts.programs.identity import BY_WORKLOADS
+from runbook.snapshots.etcd_files.format.position import Position
+from runbook.snapshots.members.recovery.disks import CopiedDisk, DiskState, DiskVerdict
 from runbook.triage.way import Way
 from tests.support import written_disks
 from tests.support.written_disks import KeptEntries, member, wiped

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from runbook.base.shell import load
-from runbook.cluster.repair_files import CERTIFICATES
+from runbook.hosts.programs.repair_files import CERTIFICATES
 from runbook.lab.errors import LabError
 from runbook.lab.fill import connect_etcd
 from runbook.lab.units import ETCD_SETTINGS

@@ -10,8 +10,8 @@ from unittest import mock
 
 import pytest
 
-from runbook.runs.directory import all_runs
-from runbook.runs.journal import Journal
+from runbook.engine.runs.directory import all_runs
+from runbook.engine.runs.journal import Journal
 from tests.lab.meddler.cases import Case, InvocationMode, Moment, Opportunity
 from tests.lab.meddler.machine import result_in
 from tests.lab.meddler.record import OLD_ERA, SNAPSHOT_ERA, ClientView, Command, Observation, Record, Served, Write

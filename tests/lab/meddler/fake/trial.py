@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.model.transport import HOST_LOCK_PATH
+from runbook.plan.transport import HOST_LOCK_PATH
 from tests.lab.meddler.cases import Case, Interference, InvocationMode, Operation
 from tests.lab.meddler.fake.acts import meddle
 from tests.lab.meddler.fake.scene import FakeScene

@@ -1,0 +1,66 @@
+"""The one interface through which the flow of a run reaches a repair, an undelete or a revert."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from runbook.base.layout import Screen
+from runbook.engine.runs.run_history import RunHistory
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan
+from runbook.plan.procedure import Procedure
+from runbook.plan.repair import Repair
+from runbook.plan.step import RunInputs
+from runbook.plan.transport import Hosts
+
+
+class Extension:
+    """The moments at which the flow asks the plan's operation, in their order. A restore adds nothing to any."""
+
+    reads_source_first = False
+    """The plan is complete only when its source has been read."""
+
+    def complete_plan(self, plan: Plan, *, is_dry_run: bool = False) -> Plan:
+        """Return the plan with what has to be read before the checks. Raises Refused."""
+        return plan
+
+    def hash_content(self, plan: Plan) -> str:
+        """Return a SHA-256 of what ``complete_plan`` has read, for the digest; "" if it has read nothing."""
+        return ""
+
+    def format_changes(self, plan: Plan) -> list[str]:
+        """Return the lines in which the dry run shows all that a completed plan changes."""
+        return []
+
+    def format_first_changes(self, plan: Plan, screen: Screen) -> list[str]:
+        """Return as many of those lines as the question has room for."""
+        return []
+
+    def end_without_run(self, plan: Plan, findings: Sequence[Finding]) -> str:
+        """If the first checks have found nothing to do, clean up and return the result. Otherwise return ""."""
+        return ""
+
+    def complete_plan_for_resume(self, plan: Plan, history: RunHistory) -> Plan:
+        """Return the plan with what has to be read again for the remaining steps. Raises Halted."""
+        return plan
+
+    def record_outcome(self, plan: Plan, history: RunHistory) -> None:
+        """Note how `run`, `resume` or `rollback` has left the run."""
+
+    def prepare_finish(self, plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> None:
+        """Read from the hosts what is still needed, before `finish` removes the run's files."""
+
+    def release_copies(self, plan: Plan, history: RunHistory) -> Iterable[str]:
+        """Remove this machine's copies that the closed run no longer needs, and say what has become of each."""
+        return ()
+
+
+class RepairExtension(Extension):
+    """An operation whose plan has ``spec.repair``. It builds its own procedure from those entries."""
+
+    def build_procedure(self, entries: Sequence[Repair], nodes: Sequence[str], *, stacked: bool) -> Procedure:
+        """Return the procedure of a new run. ``nodes`` are those that take part."""
+        raise NotImplementedError
+
+    def adapt_to_run(self, procedure: Procedure, header: Mapping[str, Any]) -> Procedure:
+        """Return the procedure with the steps that the run with this first line of its journal has begun with."""
+        raise NotImplementedError

@@ -1,0 +1,207 @@
+"""Tell who has made one write, from the value that it puts and the value that it replaces.
+
+The log does not name a writer. A value shows its field managers, each with the time of its last change. A deletion has
+no value, so only the deleted object's last value says anything, and only if the log still has that value.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from enum import Enum, auto
+from functools import lru_cache
+from typing import NamedTuple
+
+from runbook.plan.deployment_tools import HELM, KUBERNETES_MANAGERS, find_tool
+from runbook.revert.changes.metadata import FieldManager, Metadata, is_same_content, parse_metadata
+from runbook.revert.objects.managers import RUNBOOK_MANAGER
+from runbook.snapshots.etcd_files.format.object_names import kind_of, parts_of
+from runbook.snapshots.etcd_files.objects.controlled import is_made_by
+from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
+
+type ReadValue = Callable[[int, bytes], bytes]
+"""Returns the value that the log's entry with this index puts at this key."""
+
+_MAX_MANAGER_AGE = 60
+"""Seconds. A field manager with an older time has not made the write. Removing a field does not renew any time."""
+_SAME_MOMENT = 2
+"""Seconds by which a field manager's time can precede the Lease renewal before its write."""
+_KINDS_OF_CONTROLLERS = frozenset(
+    [
+        *("pods", "replicasets", "controllerrevisions", "endpoints", "endpointslices", "nodes", "csinodes", "ranges"),
+        *("ipaddresses", "volumeattachments", "certificatesigningrequests", "csistoragecapacities", "resourceslices"),
+        "other",
+    ]
+)
+"""These count as a controller's work, unless a deployment tool has written them. ``other`` is not an object."""
+_IN_EVERY_NAMESPACE = (("serviceaccounts", "default"), ("configmaps", "kube-root-ca.crt"))
+_APPLICATION_MARKS = {
+    HELM: ("meta.helm.sh/release-namespace", "meta.helm.sh/release-name"),
+    "Flux": ("kustomize.toolkit.fluxcd.io/namespace", "kustomize.toolkit.fluxcd.io/name"),
+    "kubectl": ("applyset.kubernetes.io/part-of",),
+    "kapp": ("kapp.k14s.io/app",),
+}
+"""The labels or annotations with which a tool marks the objects of one release or application."""
+_ARGO_CD = "Argo CD"
+INSTANCE_LABEL = "app.kubernetes.io/instance"
+
+
+class Origin(Enum):
+    """What a write is, as far as it can be told without the writes around it."""
+
+    CHANGE = auto()
+    CONSEQUENCE = auto()
+    """A status update, or the work of Kubernetes' own controllers."""
+    OPERATOR = auto()
+    """A write of a custom resource that no deployment tool has made."""
+
+
+class Evidence(NamedTuple):
+    """``manager`` is "" if the writer is unknown. ``metadata`` is that of the written or the deleted object."""
+
+    origin: Origin
+    manager: str = ""
+    metadata: Metadata = Metadata()
+
+    @property
+    def applications(self) -> Mapping[str, str]:
+        """The release or application that the object belongs to, by the name of the tool that has marked it."""
+        marks = self.metadata.marks
+        found = {
+            tool: "/".join(marks.get(name, "") for name in names)
+            for tool, names in _APPLICATION_MARKS.items()
+            if marks.get(names[-1])
+        }
+        if tracking_id := marks.get("argocd.argoproj.io/tracking-id"):
+            found[_ARGO_CD] = tracking_id.partition(":")[0]
+        elif _ARGO_CD in _list_tools(self.metadata):  # many others set the label that Argo CD tracks by default
+            found[_ARGO_CD] = marks.get("argocd.argoproj.io/instance") or marks.get(INSTANCE_LABEL, "")
+        return found
+
+
+class Witness:
+    """Examines the writes of one log."""
+
+    def __init__(self, read_value: ReadValue) -> None:
+        self.log_began_at = 0
+        """The time of the log's first write."""
+        self._read_value = read_value
+        self._read_metadata = lru_cache(maxsize=1024)(self._parse_metadata)
+
+    def examine(self, event: LogEvent) -> Evidence:
+        """Return what the log shows about a write."""
+        return self._examine_deletion(event) if event.verb in DELETION_VERBS else self._examine_put(event)
+
+    def _parse_metadata(self, entry: int, key: bytes) -> Metadata | None:
+        return parse_metadata(self._read_value(entry, key)) if entry else None
+
+    def _examine_deletion(self, event: LogEvent) -> Evidence:
+        previous = self._read_metadata(event.previous_entry, event.key)
+        marked = self._read_metadata(event.entry, event.key) if event.verb == "terminate" else None
+        metadata = marked or previous or Metadata()
+        kind = kind_of(event.key)
+        is_later_step = previous is not None and previous.is_terminating
+        is_controllers_kind = kind in _KINDS_OF_CONTROLLERS and kind != "nodes" and not _list_tools(metadata)
+        if is_later_step or is_controllers_kind or is_made_by(kind, list(metadata.owners)):
+            return Evidence(Origin.CONSEQUENCE, "", metadata)
+        return Evidence(Origin.OPERATOR if _is_operators_record(kind, metadata) else Origin.CHANGE, "", metadata)
+
+    def _examine_put(self, event: LogEvent) -> Evidence:
+        metadata = self._read_metadata(event.entry, event.key) or Metadata()
+        kind = kind_of(event.key)
+        if kind in _KINDS_OF_CONTROLLERS and not _list_tools(metadata):
+            return Evidence(Origin.CONSEQUENCE, "", metadata)
+        writer = self._find_writer(event, metadata)
+        is_in_run = any(manager.name == RUNBOOK_MANAGER for manager in metadata.managers)
+        if is_in_run and writer.name == "kubectl" and not writer.subresource:
+            writer = writer._replace(name=RUNBOOK_MANAGER)  # a run uses `kubectl apply set-last-applied`
+        if _is_by_kubernetes(event, writer) or self._leaves_content(event):
+            origin = Origin.CONSEQUENCE
+        elif find_tool(writer.name):
+            origin = Origin.CHANGE
+        elif kind in _KINDS_OF_CONTROLLERS:
+            origin = Origin.CONSEQUENCE
+        elif (writer.name and _is_custom(kind)) or _is_operators_record(kind, metadata):
+            origin = Origin.OPERATOR
+        else:
+            origin = Origin.CHANGE
+        return Evidence(origin, writer.name, metadata)
+
+    def _find_writer(self, event: LogEvent, metadata: Metadata) -> FieldManager:
+        """Return the field manager that has written a value."""
+        managers = [manager for manager in metadata.managers if manager.name != "before-first-apply"]
+        if previous := self._read_metadata(event.previous_entry, event.key):
+            return _find_later_writer(metadata._replace(managers=tuple(managers)), previous, event.time)
+        earliest = event.time - _MAX_MANAGER_AGE
+        if event.verb != "create":  # a time from before the log is that of an earlier write
+            earliest = max(earliest, min(self.log_began_at, event.time) - _SAME_MOMENT)
+        return _choose_newest([manager for manager in managers if manager.time > max(0, earliest)])
+
+    def _leaves_content(self, event: LogEvent) -> bool:
+        if not event.previous_entry:
+            return False
+        before, after = (self._read_value(entry, event.key) for entry in (event.previous_entry, event.entry))
+        return is_same_content(before, after)
+
+
+_UNKNOWN_WRITER = FieldManager("", 0, "")
+
+
+def _find_later_writer(metadata: Metadata, previous: Metadata, written_at: int) -> FieldManager:
+    """Return the field manager that has written a value, given the value that it replaces."""
+    known_times = {(manager.name, manager.time) for manager in previous.managers}
+    timed = [manager for manager in metadata.managers if manager.time]
+    if renewed := [manager for manager in timed if (manager.name, manager.time) not in known_times]:
+        return _choose_newest(renewed)
+
+    # The writer has written twice in one second, has scaled, or has only removed fields.
+    if gainers := _find_extra_fields(metadata, previous):
+        # runbook's mark has no time. Nor have the earlier managers that it gives back, but those have not written.
+        writers = [one for one in gainers if one.time or one.is_scaler or one.name == RUNBOOK_MANAGER]
+        return _choose_newest(writers)
+    if losers := _find_extra_fields(previous, metadata):  # anybody can remove a manager's field
+        is_status = all(manager.subresource == "status" for manager in losers)
+        return _UNKNOWN_WRITER._replace(subresource="status" if is_status else "")
+    if metadata.replicas != previous.replicas and (scalers := [one for one in metadata.managers if one.is_scaler]):
+        return _choose_newest(scalers)
+    just_now = [manager for manager in timed if manager.time > written_at - _SAME_MOMENT]
+    if metadata.generation != previous.generation:
+        return _choose_newest([manager for manager in just_now if manager.subresource != "status"])
+    return _choose_newest([manager for manager in just_now if manager.subresource == "status"] or just_now)
+
+
+def _find_extra_fields(metadata: Metadata, other: Metadata) -> list[FieldManager]:
+    """Return the managers that have a field which they lack in the other version of the object."""
+    return [
+        manager
+        for manager in metadata.managers
+        if manager not in other.managers
+        if manager.list_fields().difference(*(one.list_fields() for one in other.managers if one.name == manager.name))
+    ]
+
+
+def _choose_newest(managers: Sequence[FieldManager]) -> FieldManager:
+    """Return the manager with the newest time, unless two tools have that time."""
+    newest_time = max((manager.time for manager in managers), default=0)
+    newest = [manager for manager in managers if manager.time == newest_time]
+    writers = [manager for manager in newest if manager.subresource != "status"] or newest[:1]
+    tools = {find_tool(manager.name) or manager.name for manager in writers}
+    return writers[0] if len(tools) == 1 else _UNKNOWN_WRITER
+
+
+def _is_by_kubernetes(event: LogEvent, writer: FieldManager) -> bool:
+    if writer.name or writer.subresource:
+        return writer.subresource == "status" or writer.name in KUBERNETES_MANAGERS
+    kind, _, name = parts_of(event.key)
+    return event.verb != "update" and (kind, name) in _IN_EVERY_NAMESPACE
+
+
+def _list_tools(metadata: Metadata) -> set[str]:
+    return {tool for manager in metadata.managers if (tool := find_tool(manager.name))}
+
+
+def _is_custom(kind: str) -> bool:
+    return "." in kind
+
+
+def _is_operators_record(kind: str, metadata: Metadata) -> bool:
+    return _is_custom(kind) and bool(metadata.managers) and not _list_tools(metadata)

@@ -1,0 +1,223 @@
+"""Group the writes of a log into changes.
+
+A write joins a change only on evidence. Two changes where one was made are a nuisance, but one change where two were
+made lets a revert undo somebody else's work.
+"""
+
+from __future__ import annotations
+
+import bisect
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from runbook.plan.deployment_tools import HELM, find_tool
+from runbook.revert.changes.change import Change
+from runbook.revert.changes.evidence import Evidence, Origin, ReadValue, Witness
+from runbook.revert.changes.releases import Releases, parse_record
+from runbook.revert.objects.managers import RUNBOOK_MANAGER
+from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of
+from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS
+from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
+from runbook.snapshots.members.recovery.moment import NAMESPACES
+
+PERIOD_SECONDS = 600
+"""A writer that has not paused during a whole period of the clock begins a new change with each further period."""
+_LOOK_BACK_SECONDS = 2 * PERIOD_SECONDS + 4 * PAUSE_SECONDS
+"""Except for Helm's releases and for deleted namespaces and definitions, no earlier write has a bearing on a change."""
+_REPEAT_SECONDS = 3
+"""A tool that writes an object again after a longer time has been started again."""
+_TOOLS_OF_MANY = ("kubectl", HELM)
+"""Every team has these under the same name, so only the namespace tells their changes apart."""
+_TERRAFORM = "Terraform"
+"""One run writes under several names: each provider has its own, and `kubernetes_manifest` has another."""
+_DEFINITIONS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"
+
+
+class Grouping(NamedTuple):
+    """The changes by their first writes, and the operators' writes. All other writes are consequences."""
+
+    changes: list[Change]
+    operator_writes: list[LogEvent]
+
+
+def group_changes(events: Iterable[LogEvent], read_value: ReadValue, since: float = 0.0) -> Grouping:
+    """Return the changes that have a write at or after the time ``since``.
+
+    Each change is whole, and is the same for every ``since``. Values that have no bearing on them are not read.
+    """
+    witness = Witness(read_value)
+    grouper = _Grouper(witness)
+    is_needed = False
+    for event in events:
+        witness.log_began_at = witness.log_began_at or event.time
+        is_needed = is_needed or event.time >= since - _LOOK_BACK_SECONDS
+        if event.end or not (event.key.startswith(CONSTANTLY_WRITTEN_KEYS) or event.verb == "expire"):
+            grouper.take(event, is_needed=is_needed)
+    changes = [change for change in grouper.finish() if change.ended_at >= since]
+    return Grouping(changes, [event for event in grouper.operator_writes if event.time >= since])
+
+
+class _Writer(NamedTuple):
+    """What the writes of one change have in common."""
+
+    name: str
+    application: str = ""
+    namespace: bytes = b""
+    deletes: bool = False
+
+
+@dataclass
+class _Streak:
+    """The writes of one writer without a pause. ``change`` is the latest of its changes."""
+
+    began_at: int
+    last_time: int
+    change: Change
+    times: dict[bytes, int] = field(default_factory=dict)
+    """When that change has written each key."""
+
+
+class _Streaks:
+    """The changes that only a writer and a time hold together."""
+
+    def __init__(self) -> None:
+        self.changes: list[Change] = []
+        self._streaks: dict[_Writer, _Streak] = {}
+
+    def add(self, writer: _Writer, event: LogEvent, manager: str = "") -> Change:
+        """Add a write to the writer's latest change, or begin another. Return that change."""
+        streak = self._streaks.get(writer)
+        if streak is None or event.time - streak.last_time > PAUSE_SECONDS:
+            streak = self._streaks[writer] = _Streak(event.time, event.time, self._begin(writer, manager))
+        elif _has_lasted_too_long(streak, event) or _starts_over(streak, event):
+            streak.change, streak.times = self._begin(writer, manager), {}
+        streak.last_time = max(streak.last_time, event.time)
+        streak.times.setdefault(event.key, event.time)
+        streak.change.writes.append(event)
+        return streak.change
+
+    def _begin(self, writer: _Writer, manager: str) -> Change:
+        self.changes.append(Change(manager, writer.application))
+        return self.changes[-1]
+
+
+def _has_lasted_too_long(streak: _Streak, event: LogEvent) -> bool:
+    period_began_at = event.time - event.time % PERIOD_SECONDS
+    return streak.last_time < period_began_at and streak.began_at < period_began_at - PERIOD_SECONDS
+
+
+def _starts_over(streak: _Streak, event: LogEvent) -> bool:
+    """Return True if a tool writes an object again after a while. One run of runbook does that in a later step."""
+    is_repeated = event.time - streak.times.get(event.key, event.time) > _REPEAT_SECONDS
+    return is_repeated and find_tool(streak.change.manager) not in ("", RUNBOOK_MANAGER)
+
+
+class _ApplicationWrite(NamedTuple):
+    entry: int
+    time: int
+    change: Change
+
+
+class _Grouper:
+    def __init__(self, witness: Witness) -> None:
+        self.operator_writes: list[LogEvent] = []
+        self._witness = witness
+        self._releases = Releases()
+        self._streaks = _Streaks()
+        self._wholesale: list[Change] = []
+        """The deletions of namespaces, of definitions and of ranges of keys."""
+        self._terminating: dict[bytes, Change] = {}
+        self._deletions: list[tuple[LogEvent, tuple[tuple[str, str], ...]]] = []
+        """Each has its applications. Argo CD prunes before it applies, so a later write may show who has deleted it."""
+        self._application_writes: dict[tuple[str, str], list[_ApplicationWrite]] = defaultdict(list)
+        self._last_entry = 0
+        self._same_revision: dict[int, list[LogEvent]] = defaultdict(list)
+        """By entry, the writes after the first one. One revision is never in two changes."""
+
+    def take(self, event: LogEvent, *, is_needed: bool) -> None:
+        """Take the next write. Unless it ``is_needed``, it counts only for changes that can last for any time."""
+        if event.entry == self._last_entry:
+            self._same_revision[event.entry].append(event)
+        elif self._take_wholesale_deletion(event) or self._take_object(event, is_needed=is_needed):
+            self._last_entry = event.entry
+
+    def finish(self) -> list[Change]:
+        """Place the deletions, and return all changes in order."""
+        for event, applications in self._deletions:
+            if change := self._find_pruner(event, applications):
+                change.writes.append(event)
+            else:
+                self._streaks.add(_Writer("", namespace=_find_namespace(event.key), deletes=True), event)
+        changes = [*self._wholesale, *self._releases.changes, *self._streaks.changes]
+        for change in changes:
+            change.writes += [other for write in change.writes for other in self._same_revision.get(write.entry, ())]
+            change.writes.sort(key=lambda write: write.entry)
+        return sorted(changes, key=lambda change: change.writes[0].entry)
+
+    def _take_wholesale_deletion(self, event: LogEvent) -> bool:
+        if event.verb not in DELETION_VERBS:
+            return False
+        containers = (event.key, NAMESPACES + namespace_of(event.key), _DEFINITIONS + kind_of(event.key).encode())
+        change = None if event.end else next(filter(None, map(self._terminating.get, containers)), None)
+        if change is None:
+            is_container = event.verb == "terminate" and event.key.startswith((NAMESPACES, _DEFINITIONS))
+            if not (is_container or event.end):
+                return False
+            change = Change()
+            self._wholesale.append(change)
+            if is_container:
+                self._terminating[event.key] = change
+        change.writes.append(event)
+        if event.verb == "delete":
+            self._terminating.pop(event.key, None)
+        return True
+
+    def _take_object(self, event: LogEvent, *, is_needed: bool) -> bool:
+        """Return True if the write belongs to a change."""
+        is_helm_at_work = self._releases.are_under_way(event.time)
+        record = parse_record(event.key)
+        if not (is_needed or is_helm_at_work or record):
+            return False
+        evidence = self._witness.examine(event)
+        if evidence.origin is Origin.CONSEQUENCE and not (record and evidence.manager):
+            return False
+        if record and evidence.manager != RUNBOOK_MANAGER:
+            self._releases.add_record(record, event, evidence)
+            return True
+        if self._releases.add_object(event, evidence):
+            return True
+        if evidence.origin is Origin.OPERATOR:
+            self.operator_writes.append(event)
+            return False
+        if event.verb in DELETION_VERBS:
+            self._deletions.append((event, tuple(evidence.applications.items())))
+        else:
+            self._add_put(event, evidence)
+        return True
+
+    def _add_put(self, event: LogEvent, evidence: Evidence) -> None:
+        tool = find_tool(evidence.manager)
+        application = evidence.applications.get(tool, "")
+        is_anonymous = not application and (tool in _TOOLS_OF_MANY or not evidence.manager)
+        name = tool if tool == _TERRAFORM else evidence.manager
+        writer = _Writer(name, application, _find_namespace(event.key) if is_anonymous else b"")
+        change = self._streaks.add(writer, event, evidence.manager)
+        if application:
+            self._application_writes[tool, application].append(_ApplicationWrite(event.entry, event.time, change))
+
+    def _find_pruner(self, event: LogEvent, applications: Iterable[tuple[str, str]]) -> Change | None:
+        """Return the change that has written the deleted object's application at that time."""
+        neighbours = []
+        for application in applications:
+            writes = self._application_writes.get(application, [])
+            place = bisect.bisect(writes, event.entry, key=lambda write: write.entry)
+            neighbours += writes[max(0, place - 1) : place + 1]
+        nearest = min(neighbours, key=lambda write: abs(write.time - event.time), default=None)
+        return nearest.change if nearest and abs(nearest.time - event.time) <= PAUSE_SECONDS else None
+
+
+def _find_namespace(key: bytes) -> bytes:
+    """Return an object's namespace. A Namespace counts as one of its own objects."""
+    return key.removeprefix(NAMESPACES) if key.startswith(NAMESPACES) else namespace_of(key)

@@ -1,0 +1,417 @@
+"""Save every deletion that a plan's entries lead to, and then choose among these and the copies of earlier commands."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from functools import cached_property
+from typing import NamedTuple
+
+from runbook.base.errors import NotFound, Refused
+from runbook.base.pasting import format_command
+from runbook.base.state_directory import DELETIONS_DAYS
+from runbook.base.text import list_briefly, plural, utc
+from runbook.plan import note_ids
+from runbook.plan.object_name import parse_object
+from runbook.plan.repairs import Undelete
+from runbook.plan.step import Command
+from runbook.revert.objects import choice, cluster_objects, parcel, recent, roles, selection, volumes
+from runbook.revert.objects.choice import DeletionCandidate
+from runbook.revert.objects.deletion import Deletion
+from runbook.revert.objects.item import POD, ParcelItem, controller_of, digest, id_of
+from runbook.revert.objects.kept_copy import KeptCopy
+from runbook.revert.objects.packing import ParcelBuilder
+from runbook.revert.objects.parcel import ParcelNote
+from runbook.revert.preparation.deletion_sources import OWN_HISTORY, DeletionSources
+from runbook.revert.preparation.recent_deletions import RecentDeletions
+from runbook.snapshots.etcd_files.objects.cleaning import field_at
+from runbook.snapshots.etcd_files.objects.index import WantedKeys, label
+from runbook.snapshots.etcd_files.objects.lookup import resolve_names
+from runbook.snapshots.members.recovery.early_copy import COMPACTION_REFUSALS
+from runbook.snapshots.sources.selection import describe_age
+
+
+class _Choice(NamedTuple):
+    entry: Undelete
+    selected: DeletionCandidate
+    alternatives: list[DeletionCandidate]
+    notes: list[ParcelNote]
+    is_only_in_saved_copy: bool
+    """Only the copy of an earlier command has the deletion."""
+
+
+class DeletionChooser:
+    """``secret`` opens this cluster's copies. Unless ``save_copies`` is set, nothing is written."""
+
+    def __init__(self, sources: DeletionSources, ask: cluster_objects.Ask, secret: bytes, *, save_copies: bool) -> None:
+        self._sources = sources
+        self._ask = ask
+        self._secret = secret
+        self._save_copies = save_copies
+        self._plan = sources.plan
+        self._read_object = sources.reader.object
+        self._recent = RecentDeletions(sources, secret, save_copies=save_copies)
+        self._newer_format_errors: list[Refused] = []
+        self._attempted_copies: set[KeptCopy] = set()
+        self._saved_now: list[DeletionCandidate] = []
+        self._saved_earlier: list[DeletionCandidate] = []
+        self._digests_cache: dict[Deletion, dict[str, str]] = {}
+
+    def build_parcel(self, approved_copies: Mapping[str, KeptCopy]) -> bytes:
+        """Return the parcel. One wrong name does not keep the other entries from being saved. Raises Refused."""
+        try:
+            choices = self._choose_for_all_entries(approved_copies)
+        finally:
+            self._report_saved_copies()
+        packing = ParcelBuilder(self._read_object, self._sources.keys, partial=cluster_objects.is_partial(self._plan))
+        items_by_copy: dict[KeptCopy, list[ParcelItem]] = defaultdict(list)
+        packing.foresee((decision.selected.deletion, decision.selected.keys) for decision in choices)
+        # An earlier state has lost less.
+        for decision in sorted(choices, key=lambda decision: decision.selected.deletion.metadata.revision):
+            selected = decision.selected
+            is_named = parse_object(decision.entry.target).is_single
+            items_by_copy[selected.copy] += packing.add(selected.deletion, selected.keys, named=is_named)
+        if self._save_copies:
+            selected_by_copy = {decision.selected.copy: decision.selected for decision in choices}
+            for copy, selected in selected_by_copy.items():
+                self._record_objects_to_keep(selected, items_by_copy[copy], packing.packer.items.values())
+        notes = list({note.saw: note for decision in choices for note in decision.notes}.values())
+        if from_saved_copies := [decision for decision in choices if decision.is_only_in_saved_copy]:
+            notes.append(_saved_copies_note(from_saved_copies))
+        first_deletion = choices[0].selected.deletion
+        # A bare parcel lacks some links between its objects, so its own command takes all of them.
+        if first_deletion.parcel and all(decision.selected.copy == self._legacy_copy for decision in choices):
+            return parcel.with_notes(
+                first_deletion.parcel, (note for note in notes if vars(note) not in first_deletion.metadata.notes)
+            )
+        return parcel.with_notes(packing.build(), notes)
+
+    def _choose_for_all_entries(self, approved_copies: Mapping[str, KeptCopy]) -> list[_Choice]:
+        choices = []
+        refusals = []
+        forgotten = []
+        for entry in cluster_objects.undelete_entries(self._plan):
+            try:
+                choices.append(self._choose_for_entry(entry, approved_copies.get(entry.target)))
+            except Refused as error:
+                refusals.append(error)
+                if isinstance(error, NotFound) and not entry.source:
+                    self._recent.add_suggestion(error, entry)
+                if error.reference in COMPACTION_REFUSALS and not entry.source and self._sources.is_absent(entry):
+                    forgotten.append(entry.target)
+        chosen_deletions = {decision.selected.deletion for decision in choices}
+        for decision in choices:
+            decision.notes.extend(
+                self._save_and_describe_alternative(decision.entry, decision.selected, alternative, chosen_deletions)
+                for alternative in decision.alternatives
+            )
+        from_history = [decision.selected for decision in choices if not decision.entry.source]
+        if from_history:
+            choices[0].notes.extend(self._recent.save_and_describe(from_history))
+        if refusals and len(forgotten) == len(refusals):
+            raise _forgotten_error(refusals[0], forgotten)
+        if refusals:
+            raise refusals[0]
+        return choices
+
+    def _choose_for_entry(self, entry: Undelete, approved_copy: KeptCopy | None) -> _Choice:
+        named_copy = (
+            approved_copy if approved_copy and approved_copy.path.exists() else KeptCopy.from_source(entry.source)
+        )
+        if named_copy:
+            from_source = {KeptCopy.with_name(named_copy.path.name): named_copy.require_deletion(self._secret)}
+            from_copies = {}
+        else:
+            from_copies = {
+                copy: deletion
+                for copy, deletion in self._saved_deletions.items()
+                if deletion and _copy_matches_entry(entry, copy, deletion, self._legacy_copy)
+            }
+            from_source = self._search_source(entry, from_copies)
+        deletions = from_copies | from_source
+        candidates = [self._build_candidate(entry, copy, deletion) for copy, deletion in deletions.items()]
+        if entry.source:  # its file may have been replaced since a copy was kept
+            candidates = [candidate for candidate in candidates if candidate.copy in from_source] or candidates
+        candidates = choice.one_per_life(candidates)
+        selected = choice.choose_intended(candidates)
+        if approved_copy and not named_copy and approved_copy != selected.copy:
+            raise Refused(
+                f"{approved_copy.path} is gone, and {entry.target} now means other objects", reference="undelete-copy"
+            )
+        self._save_copy(selected)
+        if self._save_copies:
+            with selected.copy.recording() as record:
+                record.plan = str(self._plan.file.absolute())
+                record.chosen = time.time()
+                record.undone = 0
+        notes = [self._source_note(entry, selected), *(ParcelNote(**note) for note in selected.deletion.metadata.notes)]
+        if selected.deletion.metadata.late:
+            notes.append(_late_writes_note(selected))
+        if selected.deletion.parcel:
+            description = (
+                "a copy that runbook 0.4.0 saved lacks field managers and earlier pod templates, so all pods get the "
+                "newest version"
+            )
+            notes.append(ParcelNote("old-copy", description, "if a rollout was held back, decline, and name a backup"))
+        alternatives = [candidate for candidate in candidates if candidate is not selected]
+        return _Choice(entry, selected, alternatives, notes, is_only_in_saved_copy=selected.copy not in from_source)
+
+    def _search_source(self, entry: Undelete, from_copies: Mapping[KeptCopy, Deletion]) -> dict[KeptCopy, Deletion]:
+        """Ask the source. A copy of the same deletion wins, unless there is more now."""
+        try:
+            deletions = self._sources.find_deletions(entry)
+        except Refused as error:
+            if not from_copies and self._newer_format_errors and error.reference in COMPACTION_REFUSALS:
+                raise self._newer_format_errors[0] from error
+            if not from_copies or (entry.source and error.reference not in COMPACTION_REFUSALS):
+                raise
+            if error.reference not in COMPACTION_REFUSALS:
+                self._print(f"warning: {OWN_HISTORY} cannot be searched for a later deletion: {error.message}")
+            return {}
+        deletions_by_copy = {}
+        for deletion in deletions:
+            matching_copies = (copy for copy, saved in from_copies.items() if saved.id == deletion.id)
+            copy = next(matching_copies, KeptCopy.with_name(f"{self._plan.name}-{deletion.id}"))
+            is_saved_in_full = copy in from_copies and not deletion.has_more_than(from_copies[copy])
+            deletions_by_copy[copy] = from_copies[copy] if is_saved_in_full else deletion
+        return deletions_by_copy
+
+    def _build_candidate(self, entry: Undelete, copy: KeptCopy, deletion: Deletion) -> DeletionCandidate:
+        index = deletion.index(self._sources.keys, str(copy.path))
+        keys = deletion.roots
+        if deletion.metadata.target not in (entry.target, recent.target(recent.namespace_in(entry.target))):
+            (resolved_index,) = resolve_names([index.with_wanted(WantedKeys((parse_object(entry.target),)))])
+            keys = list(resolved_index.find_keys(*resolved_index.wanted.names))
+        body = selection.read_or_empty(self._read_object, index, keys[0])
+        name = label(keys[0])
+        created_at = 0.0
+        with contextlib.suppress(LookupError, TypeError, ValueError, AttributeError):
+            name = str(id_of(body))
+            created_at = (
+                datetime.fromisoformat(body["metadata"]["creationTimestamp"]).timestamp() - self._host_clock_lead
+            )
+        volume = field_at(body, ("spec", "volumeName")) if body.get("kind") == "PersistentVolumeClaim" else ""
+        return DeletionCandidate(deletion, copy, copy.read_record(), keys, name, created_at, volume or "")
+
+    def _source_note(self, entry: Undelete, selected: DeletionCandidate) -> ParcelNote:
+        metadata = selected.deletion.metadata
+        description = f"{entry.target} as of revision {metadata.revision}, from {metadata.source or OWN_HISTORY}"
+        if metadata.is_recent:
+            description = f"{entry.target} from the saved recent deletions, each object as it was before it was deleted"
+        elif not metadata.revision:
+            description = f"{entry.target} from {selected.copy.path}"
+        elif metadata.source and metadata.written:
+            written_at = datetime.fromtimestamp(metadata.written, UTC)
+            description += f", last written at {utc(written_at)} ({describe_age(written_at, datetime.now(UTC))})"
+        elif metadata.source:
+            description += ", whose age is unknown"
+        return ParcelNote(note_ids.SOURCE, description, names=[entry.target], copies=[str(selected.copy.path)])
+
+    def _save_and_describe_alternative(
+        self, entry: Undelete, selected: DeletionCandidate, alternative: DeletionCandidate, chosen: Iterable[Deletion]
+    ) -> ParcelNote:
+        """Show another deletion of the object, and save it if it has anything that the chosen ones lack."""
+        description = (
+            f"{entry.target} was deleted more than once; this run undoes "
+            f"{_describe_deletion(selected)}, and not {_describe_deletion(alternative)}"
+        )
+        chosen_digests = {pair for deletion in chosen for pair in self._object_digests(deletion).items()}
+        if self._object_digests(alternative.deletion).items() <= chosen_digests:
+            return ParcelNote(
+                note_ids.DELETED_TWICE,
+                f"{description}, which deleted nothing else",
+                copies=[str(alternative.copy.path)],
+            )
+        self._save_copy(alternative)
+        if alternative.copy.path.exists():
+            source = str(alternative.copy.path)
+        else:
+            source = f"member://freshest?until={alternative.deletion.metadata.revision}"
+        option = format_command(t"--snapshot {source}")
+        remedy = f"to undo the other deletion, add {option} (in a plan, that is `from:`)"
+        remedy += "; if this deletion is already undone, roll back that run first"
+        return ParcelNote(note_ids.DELETED_TWICE, description, remedy, copies=[str(alternative.copy.path)])
+
+    def _object_digests(self, deletion: Deletion) -> dict[str, str]:
+        if deletion not in self._digests_cache:
+            items = ParcelBuilder(self._read_object, self._sources.keys, partial=True).add(
+                deletion, deletion.roots, named=True
+            )
+            self._digests_cache[deletion] = dict(_irreplaceable_objects(deletion, items))
+        return self._digests_cache[deletion]
+
+    def _record_objects_to_keep(
+        self, selected: DeletionCandidate, items: Sequence[ParcelItem], all_items: Iterable[ParcelItem]
+    ) -> None:
+        """Record what the copy must keep. ``items`` are its own among ``all_items``."""
+        uids = {saved.uid for saved in selected.deletion.objects.values()}
+        requested = dict(_irreplaceable_objects(selected.deletion, items))
+        with selected.copy.recording() as record:
+            takes_whole_copy = selected.keys == selected.deletion.roots and len(self._plan.repair) == 1
+            if record.owed is None and not takes_whole_copy:
+                record.owed = list(self._object_digests(selected.deletion))
+            record.owed = sorted({*(record.owed or ()), *requested})
+            if not selected.deletion.parcel:  # that may bring more than was asked for
+                record.holds = sorted({*(record.holds or ()), *record.owed})
+            from_other_copies = {str(item.id) for item in all_items if item.uid not in uids}
+            record.shadowed = sorted(from_other_copies.intersection(record.owed) - requested.keys())
+            record.settled = [name for name in record.settled if name not in requested]
+
+    def _save_copy(self, candidate: DeletionCandidate) -> None:
+        if not self._save_copies or candidate.copy in self._attempted_copies:
+            return
+        self._attempted_copies.add(candidate.copy)
+        unsaved_warning = "warning: only this process has the deleted objects"
+        saved_deletion = self._saved_deletions.get(candidate.copy) or candidate.copy.open_deletion(self._secret)
+        if saved_deletion and not candidate.deletion.has_more_than(saved_deletion):
+            self._saved_earlier.append(candidate)
+        elif not self._secret:
+            self._print(f"{unsaved_warning}, because the host has no key to encrypt a copy with")
+        else:
+            try:
+                with candidate.copy.recording() as record:
+                    candidate.copy.write(candidate.deletion.to_stored(), self._secret)
+                    record.plan = str(self._plan.file.absolute())
+                    record.owed = None
+                if candidate.deletion.aside:
+                    with candidate.copy.aside.recording() as record:
+                        candidate.copy.aside.write(candidate.deletion.aside.to_stored(), self._secret)
+                        record.plan = str(self._plan.file.absolute())
+                        record.owed = None
+            except OSError as error:
+                self._print(f"{unsaved_warning}: {candidate.copy.path}: {error.strerror}")
+                return
+            self._saved_now.append(candidate)
+
+    def _report_saved_copies(self) -> None:
+        if self._saved_earlier:
+            self._print(
+                "An earlier command has saved the deleted objects, encrypted, "
+                f"in{_format_copy_paths(self._saved_earlier)}"
+            )
+        if self._saved_now:
+            names = list_briefly((label(root) for candidate in self._saved_now for root in candidate.deletion.roots), 2)
+            self._print(
+                f"An encrypted copy of the deleted {names} is kept for {DELETIONS_DAYS} days "
+                f"in{_format_copy_paths(self._saved_now)}"
+            )
+
+    def _print(self, text: str) -> None:
+        print(text, file=self._sources.stream)
+
+    @cached_property
+    def _legacy_copy(self) -> KeptCopy:
+        return KeptCopy.for_plan(self._plan)
+
+    @cached_property
+    def _saved_deletions(self) -> dict[KeptCopy, Deletion | None]:
+        """The copies that fit an entry; None for those that the secret does not open."""
+        deletions = {}
+        for copy in KeptCopy.list_all():
+            try:
+                deletion = copy.open_deletion(self._secret)
+            except Refused as error:  # it must not keep another deletion from being saved
+                self._newer_format_errors.append(error)
+                self._print(f"warning: {error.message}, so it is not searched")
+                continue
+            if not deletion:
+                self._print(f"The host's key does not open {copy.path}, so it is not searched.")
+            if not deletion or any(
+                _copy_matches_entry(entry, copy, deletion, self._legacy_copy)
+                for entry in cluster_objects.undelete_entries(self._plan)
+            ):
+                deletions[copy] = deletion
+        return deletions
+
+    @cached_property
+    def _host_clock_lead(self) -> float:
+        """By how many seconds the host's clock is ahead, at most: date rounds down. Raises ValueError."""
+        asked_at = time.time()
+        return int(self._ask(Command(("date", "+%s"), changes=False)).out) + 1 - asked_at
+
+
+def _copy_matches_entry(entry: Undelete, copy: KeptCopy, deletion: Deletion, legacy_copy: KeptCopy) -> bool:
+    """Return True if this kept copy may supply the entry's objects.
+
+    An entry with a source takes only a copy that came from that source. A copy of another cluster's objects is used
+    only by an entry that names the copy's source.
+    """
+    metadata = deletion.metadata
+    name = parse_object(entry.target)
+    if metadata.is_aside:
+        return False
+    if metadata.is_recent:  # it must not pass for the deletion of its namespace
+        return not entry.source and name.is_single and deletion.has(name)
+    if (metadata.source, metadata.target) == (entry.source, entry.target):
+        return True
+    if copy == legacy_copy:
+        return deletion.has(name)
+    is_foreign = any(note["id"] == note_ids.OTHER_CLUSTER for note in metadata.notes)
+    is_same_source = metadata.source == entry.source or not (entry.source or is_foreign)
+    return is_same_source and name.is_single and deletion.has(name)
+
+
+def _format_copy_paths(candidates: Iterable[DeletionCandidate]) -> str:
+    return "".join(f"\n  {candidate.copy.path}" for candidate in candidates)
+
+
+def _saved_copies_note(choices: Sequence[_Choice]) -> ParcelNote:
+    names = [decision.entry.target for decision in choices]
+    oldest = utc(min(decision.selected.copy.saved_at for decision in choices))
+    description = f"{names[0]} is from the copy that an earlier command has saved, at {oldest}"
+    if len(names) > 1:
+        description = f"these are from copies that were saved earlier, the oldest at {oldest}: {list_briefly(names)}"
+    return ParcelNote(
+        "kept", description, "if you mean a later deletion, name a backup that has it: --snapshot URL", names
+    )
+
+
+def _late_writes_note(selected: DeletionCandidate) -> ParcelNote:
+    names = sorted(set(selected.deletion.metadata.late))
+    other_states_path = selected.copy.aside.path
+    description = (
+        f"these were written while the deletion was under way: {list_briefly(names)}; Secrets, ConfigMaps and claims "
+        "come back as they were when they were first deleted, and workloads and all other objects as they were "
+        "before the deletion"
+    )
+    if not other_states_path.exists():
+        return ParcelNote(note_ids.MEANWHILE, description, "check them afterwards", names)
+    remedy = (
+        "if you want another version of one of these objects, read it with `runbook snapshot extract` from "
+        + format_command(t"{other_states_path}")
+    )
+    return ParcelNote(note_ids.MEANWHILE, description, remedy, names, [str(other_states_path)])
+
+
+def _irreplaceable_objects(deletion: Deletion, items: Sequence[ParcelItem]) -> Iterator[tuple[str, str]]:
+    """Yield the name and a digest of each object that Kubernetes cannot make again."""
+    mid_rollout_uids = {item.uid for item in items if item.outdated}
+    for item in items:
+        if item.left_out == roles.UNREADABLE:
+            yield str(item.id), deletion.id
+        elif item.left_out in ("", roles.OPERATED) and not item.part:
+            yield str(item.id), digest([item.digests, item.annotations])
+        elif item.part and item.id.kind != POD and controller_of(item.owners)["uid"] in mid_rollout_uids:
+            yield str(item.id), ""  # its name has the hash of its template
+        if item.volume in deletion.metadata.policies:
+            yield str(volumes.volume_of(item)), ""
+
+
+def _describe_deletion(candidate: DeletionCandidate) -> str:
+    metadata = candidate.deletion.metadata
+    details = [f"about {utc(datetime.fromtimestamp(metadata.written, UTC))}"] if metadata.written else []
+    count = sum(saved.is_taken for saved in candidate.deletion.objects.values())
+    details.append(f"with pv/{candidate.volume}" if candidate.volume else plural(count, "object"))
+    origin = f"after revision {metadata.revision}" if metadata.revision else f"in {candidate.copy.path.name}"
+    return f"the deletion {origin} ({', '.join(details)})"
+
+
+def _forgotten_error(first: Refused, targets: Sequence[str]) -> NotFound:
+    """Return the first refusal, with all the objects that only a backup can have."""
+    if not isinstance(first, NotFound):
+        first = NotFound(first.message, reference=first.reference, wanted=targets[0], nearest=())
+    first.forgotten = tuple(targets)
+    return first

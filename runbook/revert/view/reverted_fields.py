@@ -1,0 +1,54 @@
+"""The fields that a revert changes: the first ones for the question, and all for the dry run. Secrets are masked."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import batched, islice
+
+from runbook.base.layout import Screen
+from runbook.base.text import plural, visible
+from runbook.operate.view.objects import format_change
+from runbook.plan.plan import Plan
+from runbook.revert.objects import cluster_objects, parcel, updates
+from runbook.revert.objects.content import content_of
+from runbook.revert.objects.helm import is_record_name
+from runbook.revert.objects.item import UPDATE
+from runbook.snapshots.etcd_files.objects.comparison import ObjectChange, find_differences
+
+_FIRST_OBJECTS = 5
+_LINES_PER_OBJECT = 4
+
+
+def format_differences(plan: Plan) -> list[str]:
+    """Return each object that a revert creates, and each field that it changes."""
+    if not cluster_objects.revert_entries(plan):
+        return []
+    lines = [f"+ {item.id}" for item in parcel.read_items(plan.deleted_objects)]
+    for changed_object in _format_updates(plan.deleted_objects):
+        lines += changed_object
+    heading = "WHAT THE REVERT CHANGES, from now to afterwards (+ is created if it is missing)"
+    return [heading, *map(visible, lines), ""] if lines else []
+
+
+def format_first_differences(plan: Plan, screen: Screen) -> list[str]:
+    """Return the first changed fields of the first objects, each cut to the width of the screen."""
+    lines = []
+    for name, *fields in islice(_format_updates(plan.deleted_objects), _FIRST_OBJECTS):
+        lines += [name, *fields[:_LINES_PER_OBJECT]]
+        if len(fields) > _LINES_PER_OBJECT:
+            lines.append(f"    and {plural(len(fields) - _LINES_PER_OBJECT, 'more line')}")
+    if not lines:
+        return []
+    count = sum(item.change == UPDATE for item in parcel.read_changed_items(plan.deleted_objects))
+    if count > _FIRST_OBJECTS:
+        lines.append(f"and {plural(count - _FIRST_OBJECTS, 'more object')}")
+    return ["Changed fields, from now to afterwards:", *(screen.cut(f"  {visible(line)}") for line in lines)]
+
+
+def _format_updates(packed: bytes) -> Iterator[list[str]]:
+    """Yield the lines of each updated object. The first line is its name."""
+    for both_versions in batched(parcel.read_update_lines(packed), 2, strict=True):
+        (update,) = updates.parse_updates(both_versions)
+        is_secret = update.id.kind == "Secret" or is_record_name(update.id.name)
+        fields = find_differences(content_of(update.replaced), content_of(update.request), masks=is_secret)
+        yield list(format_change(ObjectChange(str(update.id), fields)))

@@ -1,0 +1,86 @@
+"""Read a snapshot's contents in the background: in a separate process, once, and started as early as possible.
+
+The process is separate because the work is CPU-bound: a thread would slow down the connections to the hosts, and its
+memory would stay with the program.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import threading
+from collections.abc import Mapping, Sequence
+from concurrent.futures import Future
+from pathlib import Path
+from typing import Any
+
+from runbook.base.background import run_in_thread
+from runbook.base.text import duration
+from runbook.snapshots.etcd_files.format.bolt import NotBolt
+from runbook.snapshots.etcd_files.format.content import CONTENT_ATTRIBUTES, Content, FileChanged, file_attributes
+from runbook.snapshots.etcd_files.format.reading_process import DAMAGED, WRITTEN_TO
+
+TIMEOUT = 600.0
+"""Timeout in seconds for the largest snapshot that etcd allows, on a slow disk."""
+
+_Key = tuple[Path, tuple[str, ...], tuple[int, ...]]
+
+
+_BEGUN: dict[_Key, Future[Content]] = {}
+_LOCK = threading.Lock()
+
+
+def begin(path: Path, wanted: Sequence[str] = ()) -> Future[Content]:
+    """Start to read a snapshot's contents, unless this program has done so since the file last changed.
+
+    The future raises NotBolt or FileChanged (the message continues a sentence that begins with "it"), or OSError.
+    """
+    try:
+        key = (path, tuple(sorted(wanted)), file_attributes(path.stat()))
+    except (OSError, ValueError) as error:
+        failed: Future[Content] = Future()
+        failed.set_exception(error if isinstance(error, OSError) else OSError(str(error)))
+        return failed
+    with _LOCK:
+        if key not in _BEGUN:
+            _BEGUN[key] = run_in_thread(lambda: _read(*key))
+        return _BEGUN[key]
+
+
+def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Content:
+    try:
+        answer = _run_process({"path": str(path.absolute()), "wanted": wanted})
+    except subprocess.TimeoutExpired:
+        raise TimeoutError(f"reading the snapshot took longer than {duration(TIMEOUT)}") from None
+    content = Content.from_json(answer)
+    if content.touched[:CONTENT_ATTRIBUTES] != before[:CONTENT_ATTRIBUTES]:
+        raise FileChanged("was changed or replaced while it was being read")
+    return content
+
+
+def _run_process(order: Mapping[str, Any]) -> str:
+    """Return the output of a reading process, or raise the error that its exit code means. It has ended by then."""
+    root = str(Path(__file__).resolve().parents[3])
+    paths = os.pathsep.join(path for path in (root, os.environ.get("PYTHONPATH", "")) if path)
+    with subprocess.Popen(
+        [sys.executable, "-P", "-m", "runbook.etcd_files.format.reading_process"],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        env={**os.environ, "PYTHONPATH": paths},
+    ) as process:
+        try:
+            out, err = process.communicate(json.dumps({**order, "parent": os.getpid()}), TIMEOUT)
+        finally:
+            process.kill()
+    last_line = err.strip().rpartition("\n")[2][:500]
+    error_type = {DAMAGED: NotBolt, WRITTEN_TO: FileChanged}.get(process.returncode)
+    if error_type:
+        raise error_type(last_line)
+    if process.returncode:
+        died = f"the process that reads it ended unexpectedly (exit code {process.returncode})"
+        raise OSError(last_line if last_line and process.returncode == 1 else died)
+    return out

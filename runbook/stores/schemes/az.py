@@ -1,3 +1,0 @@
-"""Azure Blob Storage."""
-
-from runbook.stores.schemes.s3 import open_store as open_store  # the URL decides on the provider

@@ -1,0 +1,136 @@
+"""Write a repair plan for hosts that were read."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from runbook import __version__
+from runbook.control_plane.facts.records import HostFacts
+from runbook.plan.file.schema import REPAIR, path_of
+from runbook.plan.file.writer import MODELINE, Commented, format_document
+from runbook.plan.plan import Node, Snapshot
+from runbook.plan.plan_keys import values_by_key
+from runbook.plan.recovery_url import snapshot_part, with_absolute_times
+from runbook.plan.repair import Repair
+from runbook.plan.repairs import Revert, Undelete
+from runbook.plan.snapshot_url import is_store_reference
+from runbook.revert.objects.kept_copy import KeptCopy
+from runbook.triage.plan_writing import plan_writer
+from runbook.triage.plan_writing.draft import Draft
+from runbook.triage.plan_writing.init import InitRequest, ask_hosts, make_plan_from
+
+
+def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bool, nodes_down: str = "") -> str:
+    """Return the plan's text. A repair through the API works through the first host, so that is put first.
+
+    ``nodes_down`` names a cause for which the repair should not wait for its Nodes.
+    """
+    first_hosts = {name for repair in repairs if not repair.changes_hosts for name in repair.required_hosts}
+    nodes = sorted(draft.nodes, key=lambda node: node.name not in first_hosts)
+    api_hosts = sorted(draft.api_hosts, key=lambda node: node.name not in first_hosts)
+    draft = replace(draft, nodes=nodes, api_hosts=api_hosts)
+    layout = (
+        {}
+        if stacked
+        else {"etcd": plan_writer.render_etcd(draft), "controlPlane": plan_writer.render_control_plane(draft, ())}
+    )
+    next_triage = _render_next_triage(draft)
+    spec: dict[str, Any] = {
+        "repair": [_render_repair(repair, draft.origin_backup) for repair in repairs],
+        "nodes": plan_writer.render_nodes(draft, ()),
+        **({"workers": plan_writer.render_workers(draft)} if draft.readdress else {}),
+        "ssh": plan_writer.render_ssh(draft),
+        **layout,
+        "tools": plan_writer.render_tools(draft),
+        "paths": plan_writer.render_paths(draft),
+        **plan_writer.render_timeouts(draft),
+        **{key: draft.kept[key] for key in ("notify", "directory") if key in draft.kept},
+        **_render_signers(repairs, draft.origin_backup),
+        **({"triage": next_triage} if next_triage else {}),
+    }
+    if nodes_down:
+        spec["verify"] = {
+            "nodesReady": Commented(False, [f"A Node may not get Ready until {nodes_down} is corrected."])
+        }
+    version = Commented("runbook/v1", [f"{MODELINE}{path_of(REPAIR).as_uri()}", comment])
+    metadata = {"name": draft.name, **draft.kept_metadata}
+    return format_document({"apiVersion": version, "kind": REPAIR, "metadata": metadata, "spec": spec})
+
+
+def _render_signers(repairs: Sequence[Repair], backup: Snapshot | None) -> dict[str, list[str]]:
+    """Return the signature that the team's plan requires, if one of these repairs may read a store."""
+    may_read_store = any("storeEndpoint" in repair.options for repair in repairs)
+    return {"signedBy": list(backup.signed_by)} if may_read_store and backup and backup.signed_by else {}
+
+
+def _render_next_triage(draft: Draft) -> dict[str, str]:
+    values = {"plan": draft.origin_file, "snapshot": draft.typed_snapshot if draft.origin_file else draft.source.url}
+    return {key: value for key, value in values.items() if value}
+
+
+def _with_access_to_backups(repair: Undelete, backup: Snapshot | None) -> Undelete:
+    """Give an undelete from a store the key and the endpoint that the team's plan has for it."""
+    if not (backup and is_store_reference(snapshot_part(repair.source))):
+        return repair
+    repair = replace(repair, identity_file=str(backup.identity_file or ""))
+    if backup.store and backup.store.url.partition("://")[0] == repair.source.partition("://")[0]:
+        endpoint = repair.store_endpoint or backup.store.endpoint_option
+        return replace(repair, store_endpoint=endpoint, store_region=repair.store_region or backup.store.region)
+    return repair
+
+
+def _render_repair(repair: Repair, backup: Snapshot | None) -> dict[str, Any]:
+    if isinstance(repair, Undelete):
+        repair = _with_access_to_backups(repair, backup)
+    values = {key: value for key, value in values_by_key(repair).items() if value}
+    return {repair.verb: repair.target, **{key: value for key, value in values.items() if key in repair.options}}
+
+
+@dataclass(frozen=True)
+class UndeleteDraft:
+    """The hosts of an undelete. ``typed_source`` is its ``--snapshot``, as a plan has it."""
+
+    draft: Draft
+    hosts: Sequence[HostFacts]
+    typed_source: str
+
+    def render(self, entries: Sequence[Undelete]) -> str:
+        """Return the text of the plan that creates these objects again."""
+        verb = entries[0].verb
+        purpose = (
+            "Puts objects back into an earlier state." if verb == Revert.verb else "Creates deleted objects again."
+        )
+        written = f"Written by `runbook {verb}` {__version__}, {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
+        repairs = [replace(entry, source=self.typed_source or entry.source) for entry in entries]
+        stacked = not (self.draft.api_hosts or self.draft.runs_as.etcd_unit)
+        return render(repairs, self.draft, f"{purpose} {written}", stacked=stacked)
+
+    def with_access(self, entry: Undelete) -> Undelete:
+        """Return the entry with the key and the endpoint that the team's plan has for its source."""
+        return _with_access_to_backups(entry, self.draft.origin_backup)
+
+
+def draft_undelete(request: InitRequest) -> UndeleteDraft:
+    """Ask the hosts, and keep those that answer. Raises UsageError, Refused and HostLocked."""
+    path, mark, query = request.snapshot.partition("?")
+    is_plan_file = "://" not in path and path.endswith((".yaml", ".yml"))
+    if copy := KeptCopy.from_source(request.snapshot):
+        path = str(copy.path)
+        mark = ""
+        query = ""
+    hosts, snapshot = ask_hosts(replace(request, snapshot="") if is_plan_file or copy else request)
+    source = (
+        with_absolute_times(f"{Path(path).absolute().as_uri()}{mark}{query}") if is_plan_file or copy else snapshot.url
+    )
+    draft = make_plan_from(request, hosts, snapshot).draft
+    answered = [host.place.host for host in hosts if not host.why_silent]
+
+    def keep_answering(nodes: list[Node]) -> list[Node]:
+        return [node for host in dict.fromkeys(answered) for node in nodes if node.host == host] or nodes
+
+    draft = replace(draft, nodes=keep_answering(draft.nodes), api_hosts=keep_answering(draft.api_hosts), comments={})
+    return UndeleteDraft(draft, hosts, source if request.snapshot else "")

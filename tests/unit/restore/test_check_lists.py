@@ -1,0 +1,27 @@
+"""A check runs only if an operation lists it."""
+
+from __future__ import annotations
+
+import importlib
+import pkgutil
+
+import pytest
+
+from runbook.control_plane import checks
+from runbook.operate.registry import known_checks
+from runbook.plan.check import Check
+
+
+def test_every_check_with_an_id_is_in_a_list_and_no_id_is_used_twice() -> None:
+    modules = [importlib.import_module(one.name) for one in pkgutil.walk_packages(checks.__path__, "runbook.checks.")]
+    values = [value for module in modules for value in vars(module).values()]
+    defined = {kind for kind in values if isinstance(kind, type) and issubclass(kind, Check) and vars(kind).get("_id")}
+    listed = known_checks().values()
+    second_parts = {check: part for check in listed if (part := check.final_check())}
+    assert all(part.id() == check.id() for check, part in second_parts.items())
+    assert defined == set(map(type, (*listed, *second_parts.values())))
+
+
+def test_a_check_does_not_inherit_an_id() -> None:
+    with pytest.raises(TypeError, match="Other has no ID"):
+        type("Other", (type(known_checks()["Reachable"]),), {}).id()

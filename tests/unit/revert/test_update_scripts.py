@@ -1,0 +1,86 @@
+"""The scripts of a revert, with a kubectl that only repeats what it gets."""
+
+import gzip
+import json
+import subprocess
+from pathlib import Path
+
+from runbook.plan.sequels import ask_one
+from runbook.plan.step import Result, RunInputs
+from runbook.revert.objects import cluster_objects, parcel, updates, workloads
+from runbook.revert.objects.item import ParcelItem, id_of
+from runbook.revert.objects.scopes import Purpose
+from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED
+from tests.support.deleted_shop import PLAN, make_object
+from tests.unit.revert.test_scripts import run
+
+
+def write_parcel(directory, bodies):
+    packer = parcel.Packer()
+    for body in bodies:
+        version = (body, f"/api/{body['metadata']['name']}")
+        packer.add_update(ParcelItem(id_of(body), "v1", 1, body["metadata"]["uid"]), version, version)
+    (directory / parcel.FILE).write_bytes(packer.finish())
+
+
+def test_a_large_revert_is_looked_at_in_pages(tmp_path):
+    bodies = [make_object("ConfigMap", f"large-{number}", data={"text": "x" * 900_000}) for number in range(14)]
+    write_parcel(tmp_path, bodies)
+    kubectl = ("sh", "-c", """printf '{"kind":"List","items":[%s]}' "$(paste -s -d ,)" """)
+    sizes = []
+
+    def ask(command):
+        _, tag, first = command.argv[command.argv.index(cluster_objects.LOOK_UPDATES) + 2 :][:3]
+        done = run(cluster_objects.LOOK_UPDATES, tmp_path, tag, first, *kubectl)
+        sizes.append(len(done.stdout))
+        return Result(done.returncode, done.stdout, done.stderr)
+
+    look = ask_one(ask, cluster_objects.look_at_updates(cluster_objects.host_of(PLAN, RunInputs()), parcel.PUT_BACK))
+    assert [update.live for update in updates.parse_updates(look.out.split("\n"))] == bodies
+    assert len(sizes) == 2
+
+
+def test_a_configuration_that_kubectl_cannot_set_is_sent_inside_its_object(tmp_path):
+    body = make_object("ConfigMap", "prices", {"annotations": {LAST_APPLIED[-1]: '{"apiVersion":"v0"}'}})
+    write_parcel(tmp_path, [body])
+    kubectl = ("sh", "-c", '[ "$*" = "-f - --raw /api/prices?fieldManager=runbook" ] && cat')
+    assert run(cluster_objects.UPDATE, tmp_path, parcel.REVERT, "", *kubectl).returncode == 0
+    (record,) = tmp_path.glob("revert.written.*")
+    assert json.loads(gzip.decompress(record.read_bytes()).split(b"\t")[1]) == body
+
+
+def test_an_update_waits_until_the_run_has_created_its_successor(tmp_path):
+    body = make_object("Secret", "sh.helm.release.v1.shop.v2")
+    successor = "v1/Secret/shop/sh.helm.release.v1.shop.v3"
+    packer = parcel.Packer()
+    packer.add_update(ParcelItem(id_of(body), "v1", 1), (body, "/api/old"), (body, "/api/old"), successor)
+    (tmp_path / parcel.FILE).write_bytes(packer.finish())
+
+    def find_awaited():
+        look = run(cluster_objects.LOOK_UPDATES, tmp_path, parcel.REVERT, "1", "sh", "-c", "cat")
+        return [update.awaited for update in updates.parse_updates(look.stdout.split("\n"))]
+
+    assert run(cluster_objects.UPDATE, tmp_path, parcel.REVERT, "", "sh", "-c", "cat").returncode == 0
+    assert not list(tmp_path.glob("revert.written.*"))
+    assert find_awaited() == [successor]
+    (tmp_path / "created").write_text(f"{successor}\tuid\n")
+    assert find_awaited() == [""]
+
+
+def test_only_the_pods_that_were_really_deleted_are_recorded(tmp_path):
+    work = tmp_path / f"{Purpose.STUCK_PODS}.work"
+    kubectl = ("sh", "-c", 'case "$*" in *refused*) exit 1 ;; esac', "kubectl")
+    for names in (("db-1", "refused"), ("db-2",)):
+        work.write_text("".join(f"delete\t/api/v1/namespaces/shop/pods/{name}\t{{}}\n" for name in names))
+        run(cluster_objects.CHANGE, work, *kubectl)
+    *question, record = workloads.look_at_deleted_pods(cluster_objects.host_of(PLAN, RunInputs())).argv
+    answer = subprocess.check_output([*question, tmp_path / Path(record).name], text=True)
+    assert list(map(str, workloads.parse_deleted_pods(answer))) == ["pod/shop/db-1", "pod/shop/db-2"]
+
+
+def test_a_patch_may_be_larger_than_an_argument(tmp_path):
+    patch = json.dumps({"text": "x" * 200_000})
+    (work := tmp_path / "work").write_text(f"patch\t{patch}\t{{}}\n")
+    kubectl = ("sh", "-c", f'for file; do :; done; cp "$file" {tmp_path}/sent')
+    assert run(cluster_objects.CHANGE, work, *kubectl).returncode == 0
+    assert (tmp_path / "sent").read_text().strip() == patch
