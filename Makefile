@@ -84,7 +84,7 @@ test-faults: setup tools ## everything that is known to go wrong, on the lab, as
 
 compat: setup tools ## compare with the released commits, and end their killed runs on the lab
 	$(BIN)/pytest -q -m "" tests/unit/test_released_files.py tests/unit/test_later_releases.py \
-		tests/unit/runs/test_journal_fields.py tests/integration/compat
+		tests/unit/engine/runs/test_journal_fields.py tests/integration/compat
 
 coverage: setup ## branch coverage of the unit tests, the slow ones included, by package
 	RUNBOOK_EXAMPLES=ci $(BIN)/python -m pytest -q -n auto -m "not sweep" --cov --cov-report=json:.cache/coverage.json tests/unit

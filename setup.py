@@ -20,7 +20,7 @@ from setuptools.command.sdist import sdist
 
 def record_commit(tree: str) -> None:
     """Write the clone's commit into a copy of the package. An unpacked archive has its commit there already."""
-    file = Path(tree, "runbook/runs/commit.txt")
+    file = Path(tree, "runbook/engine/runs/commit.txt")
     if not (file.exists() and shutil.which("git")):  # an editable install copies nothing
         return
     # With --git-dir, git takes no repository further up, and also reads the clone of another user, as under sudo.

@@ -148,7 +148,7 @@ def waited(process: subprocess.Popen[Any]) -> float:
 def by_reader(path: Path) -> tuple[float, float, int]:
     """Seconds, MB, keys."""
     begun = time.monotonic()
-    argv = [sys.executable, "-m", "runbook.etcd_files.format.reading_process"]
+    argv = [sys.executable, "-m", "runbook.snapshots.etcd_files.format.reading_process"]
     process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     assert process.stdin
     assert process.stdout

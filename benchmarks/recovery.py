@@ -29,7 +29,7 @@ print(f"{time.monotonic() - began:.1f} s, {cpu:.1f} s of CPU, {used.ru_maxrss * 
 """In a small process, because a child inherits its parent's peak memory."""
 READ = """
 import pathlib, sys
-from runbook.members.recovery.disks import CopiedDisk
+from runbook.snapshots.members.recovery.disks import CopiedDisk
 disk = CopiedDisk(pathlib.Path(sys.argv[1]))
 disk.read_log()
 assert disk.entries.last == 80_001 and not disk.log.why

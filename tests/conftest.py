@@ -142,7 +142,7 @@ def _no_edits_without_objects(request: pytest.FixtureRequest, monkeypatch: pytes
     """Fake hosts have no objects to compare a snapshot's with. A module that serves some sets ``SERVES_OBJECTS``."""
     has_hosts = any(map(request.node.get_closest_marker, ("lab", "real", "vm")))
     if not (has_hosts or getattr(request.module, "SERVES_OBJECTS", False)):
-        monkeypatch.setattr("runbook.checks.preflight.protection.Protection.examine", lambda *_: None)
+        monkeypatch.setattr("runbook.restore.checks.preflight.protection.Protection.examine", lambda *_: None)
 
 
 @pytest.fixture(autouse=True)

@@ -20,7 +20,7 @@ ENDLESS = 20
 """Seconds of CPU after which a removal has made a loop endless. All tests together must need less."""
 SOURCES = (
     *("triage/decision.py", "triage/situation.py", "triage/ways/*.py"),
-    *("members/recovery/election.py", "members/recovery/raft_order.py"),
+    *("snapshots/members/recovery/election.py", "snapshots/members/recovery/raft_order.py"),
 )
 OF_THE_DECISION = ("guards", "decision", "fencing", "repairs", "unexamined", "addresses", "revert_manifests", "salvage")
 OF_THE_ELECTION = ("election", "emptiness", "election_guards", "newer_database")

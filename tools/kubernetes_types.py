@@ -2,7 +2,7 @@
 
 A package's generated.proto has each field's number and type. Its Go structs say how the field appears in JSON.
 generated.pb.go connects the two, because the protobuf tags of the structs are not reliable.
-runbook/etcd_files/objects/decoding.py describes the table.
+runbook/snapshots/etcd_files/objects/decoding.py describes the table.
 """
 
 from __future__ import annotations

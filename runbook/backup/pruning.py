@@ -1,4 +1,4 @@
-"""Apply the retention policy (:mod:`runbook.model.retention`) to a store. Only runbook's own files are removed."""
+"""Apply the retention policy (:mod:`runbook.plan.retention`) to a store. Only runbook's own files are removed."""
 
 from __future__ import annotations
 

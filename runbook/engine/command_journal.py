@@ -13,7 +13,7 @@ from runbook.plan.step import Action, Command, Result, format_for_journal
 
 @dataclass(frozen=True)
 class JournalRecorder:
-    """Implements :class:`runbook.model.transport.CommandRecorder` for one step."""
+    """Implements :class:`runbook.plan.transport.CommandRecorder` for one step."""
 
     journal: Journal
     step_id: str

@@ -2,7 +2,7 @@
 
 Once a restored API server was started, clients have seen its revisions, and the cluster must never go below them: a
 watch from a future revision stays silent. So the data that was set aside is restored by the same steps as any snapshot,
-above every revision that clients have seen (``runbook.model.generation``). Everything is prepared while the cluster
+above every revision that clients have seen (``runbook.plan.generation``). Everything is prepared while the cluster
 still serves. If preparing fails, the run is unchanged.
 """
 

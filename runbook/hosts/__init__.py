@@ -1,4 +1,4 @@
-"""Access to the hosts over SSH: the only place that uses Fabric. Implements :mod:`runbook.model.transport`.
+"""Access to the hosts over SSH: the only place that uses Fabric. Implements :mod:`runbook.plan.transport`.
 
 ====================  ==============================================================================
 ``address``           a host's address and login settings in the plan, as plain data

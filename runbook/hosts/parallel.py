@@ -79,7 +79,7 @@ class ParallelCall:
 
 
 class SshHosts:
-    """The hosts of one run over SSH; implements :class:`runbook.model.transport.Hosts`."""
+    """The hosts of one run over SSH; implements :class:`runbook.plan.transport.Hosts`."""
 
     def __init__(self, targets: Sequence[Target], claim: Claim) -> None:
         self._targets = {target.name: target for target in targets}
@@ -91,7 +91,7 @@ class SshHosts:
         self._small_file_cache: dict[_SourceFile, bytes | None] = {}
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
-        """Run read-only commands on the hosts in parallel; see :meth:`runbook.model.transport.Hosts.ask`."""
+        """Run read-only commands on the hosts in parallel; see :meth:`runbook.plan.transport.Hosts.ask`."""
         answers = self._on_each_host(
             [name for name in asks if asks[name]],
             lambda link, _: remote_command.ask(link, asks[link.address.name]),
@@ -100,7 +100,7 @@ class SshHosts:
         return answers | {name: () for name in asks if not asks[name]}
 
     def act(self, actions: Mapping[str, Sequence[Action]], key: str, recorder: CommandRecorder) -> dict[str, Result]:
-        """Perform each host's actions, on all hosts in parallel; see :meth:`runbook.model.transport.Hosts.act`.
+        """Perform each host's actions, on all hosts in parallel; see :meth:`runbook.plan.transport.Hosts.act`.
 
         An exception from the recorder is raised once all hosts have ended.
         """
@@ -159,7 +159,7 @@ class SshHosts:
     def wait_idle_and_claim(self, hosts: Sequence[str], wait: float) -> dict[str, Result]:
         """Wait until no earlier command runs on the hosts, and claim them.
 
-        See :meth:`runbook.model.transport.Hosts.wait_idle_and_claim`.
+        See :meth:`runbook.plan.transport.Hosts.wait_idle_and_claim`.
         """
 
         def work(link: Link, call: ParallelCall) -> Result:
@@ -174,7 +174,7 @@ class SshHosts:
     def write_copies(self, copies: Mapping[str, Sequence[FileChunk]]) -> dict[str, Result]:
         """Write pieces of files into each host's run directory.
 
-        See :meth:`runbook.model.transport.RunHosts.write_copies`.
+        See :meth:`runbook.plan.transport.RunHosts.write_copies`.
         """
 
         def work(link: Link, call: ParallelCall) -> Result:
@@ -189,7 +189,7 @@ class SshHosts:
         return self._on_each_host(list(copies), work, lambda _, reason: Result(None, err=reason))
 
     def fetch(self, hosts: Sequence[str], name: str) -> dict[str, bytes | None]:
-        """Read a file from the run's directory on each host; see :meth:`runbook.model.transport.RunHosts.fetch`."""
+        """Read a file from the run's directory on each host; see :meth:`runbook.plan.transport.RunHosts.fetch`."""
         return small_files.fetch_file(self, {host: self._targets[host].run_dir for host in hosts}, name)
 
     def measure_upload_rate(self, hosts: Sequence[str], max_bytes: int = throughput.MAX_BYTES) -> float | None:

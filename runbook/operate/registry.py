@@ -26,8 +26,8 @@ lazy from runbook.restore.fresh_hosts.procedure import ON_FRESH_HOSTS
 lazy from runbook.restore.moving.procedure import AT_NEW_ADDRESSES
 
 RESTORE = PROCEDURE
-_REPAIR_EXTENSION = "runbook.procedures.etcd.repair.extension:EXTENSION"
-_REVERT_EXTENSION = "runbook.operate.undelete.extension:EXTENSION"
+_REPAIR_EXTENSION = "runbook.repair.extension:EXTENSION"
+_REVERT_EXTENSION = "runbook.revert.extension:EXTENSION"
 """These two are loaded by name, because their packages build on the flow."""
 
 

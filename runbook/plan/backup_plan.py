@@ -1,7 +1,7 @@
 """A backup plan (``kind: EtcdBackup``) as frozen data: only the file's content, no I/O.
 
-``runbook.planfile.load`` reads the file and builds these objects. :attr:`Backup.hosts` describes the hosts as a restore
-plan does, so everything that queries hosts accepts it.
+``runbook.plan.file.load`` reads the file and builds these objects. :attr:`Backup.hosts` describes the hosts as a
+restore plan does, so everything that queries hosts accepts it.
 """
 
 from __future__ import annotations

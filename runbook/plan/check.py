@@ -1,8 +1,9 @@
 """The base class of read-only checks, the lists in which operations name them, and the step that runs such a list.
 
-A check judges the answers of all hosts together, without I/O. ``runbook.checks.runner`` asks all hosts at once for all
-checks. A plain check sends a host either a fixed list of commands, or none. ``runbook.checks.surveyed`` has the base
-classes for a check that needs more: named facts, a look at this machine, or a member's disk.
+A check judges the answers of all hosts together, without I/O. ``runbook.restore.checks.runner`` asks all hosts at once
+for all checks. A plain check sends a host either a fixed list of commands, or none.
+``runbook.control_plane.checks.surveyed`` has the base classes for a check that needs more: named facts, a look at this
+machine, or a member's disk.
 """
 
 from __future__ import annotations

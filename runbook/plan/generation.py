@@ -46,7 +46,7 @@ class Generation:
     source_host: str = ""
     """The host that makes the snapshot."""
     wal_cut: Mapping[str, Any] = field(default_factory=dict)
-    """The fields of :class:`runbook.etcd_files.wal.source.ReplaySource` that the journal keeps."""
+    """The fields of :class:`runbook.snapshots.etcd_files.wal.source.ReplaySource` that the journal keeps."""
     sha256: str = ""
     """Of the snapshot, in hex. Like ``revision`` and ``bump``, it is empty until the snapshot is made."""
     revision: int = 0

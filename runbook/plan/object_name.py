@@ -1,6 +1,6 @@
 """Parse the names of Kubernetes objects as people type them. Every option, URL and plan key with one is read here.
 
-``runbook.etcd_files.format.object_names`` compares a parsed name with the keys in etcd.
+``runbook.snapshots.etcd_files.format.object_names`` compares a parsed name with the keys in etcd.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """A plan as frozen data: only the plan file's content, no I/O.
 
-``runbook.planfile.load`` reads the YAML file, checks it, and builds these objects. Durations are in seconds. Paths are
+``runbook.plan.file.load`` reads the YAML file, checks it, and builds these objects. Durations are in seconds. Paths are
 absolute and refer to the *hosts'* file systems unless a field says otherwise.
 """
 
@@ -331,7 +331,7 @@ class Snapshot:
     stamp: str = ""
     """Once it is fetched: the size and the time of another tool's file in its store."""
     kept_checks: tuple[str, ...] = field(default=(), metadata=derived_from("from"))
-    """The checks that ``check=`` has named; see ``runbook.model.chosen_source``. ``source`` lacks that option."""
+    """The checks that ``check=`` has named; see ``runbook.plan.chosen_source``. ``source`` lacks that option."""
     literal: Snapshot | None = None
     """What the plan's text alone says, if a path has turned out to be a directory or packed. The digest covers that, so
     that a run can be continued on a machine without the file."""
@@ -466,7 +466,7 @@ class Verify:
 
 @dataclass(frozen=True)
 class RunsAs:
-    """The names of the supervisors; see ``runbook.supervisors.registry``."""
+    """The names of the supervisors; see ``runbook.control_plane.supervisors.registry``."""
 
     etcd: str = field(default=STATIC_POD, metadata=key("spec.etcd.runsAs"))
     control_plane: str = field(default=STATIC_POD, metadata=key("spec.controlPlane.runsAs"))
@@ -570,7 +570,7 @@ class Plan:
 
     @property
     def deleted_objects(self) -> bytes:
-        """The objects of an undelete, once they are secured; see ``runbook.undelete.parcel``."""
+        """The objects of an undelete, once they are secured; see ``runbook.revert.objects.parcel``."""
         return b""
 
     @property
@@ -614,7 +614,7 @@ class Plan:
 
     @property
     def uses_new_directory(self) -> bool:
-        """True if restored data gets a new directory; see ``runbook.model.data_directories``."""
+        """True if restored data gets a new directory; see ``runbook.plan.data_directories``."""
         return False
 
     @property

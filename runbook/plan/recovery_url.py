@@ -223,7 +223,7 @@ def with_absolute_times(url: str, now: datetime | None = None, *, in_utc: bool =
     """Return the URL with the times of ``at=`` and ``until=`` in RFC 3339, so that they no longer move.
 
     A command calls this once for a typed URL. Whatever is not a valid time stays, for the URL's parser to judge.
-    The other arguments are those of :func:`runbook.model.times.parse_time`.
+    The other arguments are those of :func:`runbook.plan.times.parse_time`.
     """
     location, separator, query = url.partition("?")
     pairs = query.split("&")

@@ -1,4 +1,4 @@
-"""The repairs, one class each, and their form in a journal. Their steps are in ``procedures/etcd/repair``."""
+"""The repairs, one class each, and their form in a journal. Their steps are in ``repair/steps``."""
 
 from __future__ import annotations
 

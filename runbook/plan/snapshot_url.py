@@ -41,7 +41,7 @@ _LOOKS_LIKE_FILE = re.compile(r"\.|\d{4}|snapshot(?!s)", re.IGNORECASE)
 class SnapshotReference:
     """A snapshot in a store, by ``name``, ``latest`` ("verified") or ``at`` (a time); the other two are "".
 
-    ``store_url`` is the store's URL, as in ``runbook.model.plan.StoreLocation``.
+    ``store_url`` is the store's URL, as in ``runbook.plan.plan.StoreLocation``.
     """
 
     store_url: str

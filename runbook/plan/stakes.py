@@ -84,9 +84,9 @@ CHANGED_NODES = "changed_nodes"
 class Loss:
     """The objects whose creation, change or deletion is undone, without Leases and events.
 
-    These are the objects that a comparison has found. :mod:`runbook.comparison.amount` says whether they are all.
-    Kubelets keep writing their Nodes, and a list of keys cannot tell a heartbeat from an edit. So existing Nodes are
-    counted in ``changed_nodes``, and not in ``changed``. Only the figures for programs add the two together.
+    These are the objects that a comparison has found. :mod:`runbook.snapshots.comparison.amount` says whether they are
+    all. Kubelets keep writing their Nodes, and a list of keys cannot tell a heartbeat from an edit. So existing Nodes
+    are counted in ``changed_nodes``, and not in ``changed``. Only the figures for programs add the two together.
     """
 
     created: int = 0

@@ -146,9 +146,9 @@ class Command:
     answers: KnownAnswers = field(default=YES_OR_NO, hash=False, repr=False)
     """The failures that are answers. For a check, any other failure of the command is unknown."""
     sequel: Callable[[Result], Command | None] | None = None
-    """Returns the question that completes an answer, if it needs one; see ``runbook.model.sequels``."""
+    """Returns the question that completes an answer, if it needs one; see ``runbook.plan.sequels``."""
     shared_key: str = ""
-    """Of questions with the same text here, one host's answer counts for all; see ``runbook.model.sequels``."""
+    """Of questions with the same text here, one host's answer counts for all; see ``runbook.plan.sequels``."""
     environment: tuple[str, ...] = ()
     """Variables for a command on a host, each as ``NAME=VALUE``. No journal shows them, so they hold only settings."""
     input: bytes = field(default=b"", repr=False)

@@ -19,7 +19,7 @@ class TimeLimit(float):
     """Seconds that follow from a plan key or an option. ``setting`` names it.
 
     Arithmetic keeps the setting, so a limit that is worked out from a plan key still names that key. A plain float is
-    one of runbook's built-in limits; see :func:`runbook.model.timeouts.scale_limit`.
+    one of runbook's built-in limits; see :func:`runbook.plan.timeouts.scale_limit`.
     """
 
     setting: str

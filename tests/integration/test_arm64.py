@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
 COMMANDS = (
     ("validate", "plans/ha.yaml"),
     ("preview", "plans/ha.yaml"),
-    ("snapshot", "extract", "runbook/demo/samples/before.db", "-n", "shop"),
+    ("snapshot", "extract", "runbook/lab/demo/samples/before.db", "-n", "shop"),
 )
 
 

@@ -583,7 +583,7 @@ def test_closing_never_waits_and_no_thread_holds_the_process(bench: Bench) -> No
         from runbook.hosts import remote_command
         from runbook.hosts.address import Address
         from runbook.hosts.connection import Link
-        from runbook.model.step import Command
+        from runbook.plan.step import Command
         link = Link(Address("m1", "10.0.1.10", identity_file=sys.argv[2], known_hosts_file=sys.argv[3]))
         sleep = [Command(("sleep", "4712"), 4712, changes=False)]
         threading.Thread(target=remote_command.ask, args=(link, sleep), daemon=True).start()

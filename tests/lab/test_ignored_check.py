@@ -1,4 +1,4 @@
-"""An ignored check on real etcd. tests/unit/checks/test_ignoring.py has all checks and commands."""
+"""An ignored check on real etcd. tests/unit/restore/checks/test_ignoring.py has all checks and commands."""
 
 from __future__ import annotations
 

@@ -302,7 +302,7 @@ def test_a_wal_directory_of_its_own(tmp_path: Path) -> None:
     """Data and WAL move together, there and back; and a restored member over the old WAL is not proven.
 
     What such a member does depends on where its series takes the members from: see
-    ``runbook/cluster/etcd_versions.py``.
+    ``runbook/hosts/programs/etcd_versions.py``.
     """
     lab = Lab.up(f"{NAME}-wal", nodes=1, wal_dir="/var/lib/etcd-wal/wal")
     try:

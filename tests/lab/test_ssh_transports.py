@@ -398,7 +398,7 @@ import sys
 from runbook.hosts import private_directory, remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
-from runbook.model.step import Command
+from runbook.plan.step import Command
 link = Link(Address("m1", "cp1", "ops", None, sudo="never", connect_timeout=float(sys.argv[1]), transport="openssh"))
 (result,) = remote_command.ask(link, [Command(("id", "-un"), changes=False)])
 print(f"<{result.out.strip()}{result.err}> {private_directory.path_if_created()} <end>", flush=True)

@@ -199,7 +199,7 @@ class Machine:
 
 @dataclass
 class Machines:
-    """All of them; fulfils what ``survey`` asks of :class:`runbook.model.transport.Hosts`."""
+    """All of them; fulfils what ``survey`` asks of :class:`runbook.plan.transport.Hosts`."""
 
     machines: dict[str, Machine]
     rounds: list[dict[str, list[Command]]] = field(default_factory=list)

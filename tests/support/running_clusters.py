@@ -105,4 +105,4 @@ def find_newer_orders(*_: object) -> CopySearch:
 
 def find_on_disks(patch: pytest.MonkeyPatch, search: Callable[..., CopySearch] = find_newer_orders) -> None:
     """Let this function stand for the search of the hosts, which needs real ones."""
-    patch.setattr("runbook.checks.preflight.newer_disk.search_hosts", search)
+    patch.setattr("runbook.restore.checks.preflight.newer_disk.search_hosts", search)

@@ -1,8 +1,8 @@
 """The live view as terminals of several sizes show it: ``python -m tests.support.screens`` records all screens again.
 
 A scene is a part of the journal of a run on the fake hosts. The real view draws it into an emulated terminal, with a
-clock that stands still. ``tests/unit/view/test_screens.py`` compares the screens with the files in
-``tests/unit/view/screens/``: after a wanted change, record them and read the difference.
+clock that stands still. ``tests/unit/operate/view/test_screens.py`` compares the screens with the files in
+``tests/unit/operate/view/screens/``: after a wanted change, record them and read the difference.
 """
 
 from __future__ import annotations

@@ -35,19 +35,19 @@ other options:
 
 rules:
   A backup that runbook has chosen does not replace a better copy:
-    named source: {test: checks/test_newer_disk.py::test_a_named_file_is_not_compared}
-    chosen source: {test: survey/test_better_copies.py::test_a_directory_that_somebody_has_set_aside_counts}
-    absent node that returns: {test: checks/test_newer_disk.py::test_an_absent_node_is_not_searched}
-    second restore: {test: survey/test_better_copies.py::test_writes_that_a_recorded_restore_has_given_up_do_not_count}
+    named source: {test: restore/checks/test_newer_disk.py::test_a_named_file_is_not_compared}
+    chosen source: {test: control_plane/facts/test_better_copies.py::test_a_directory_that_somebody_has_set_aside_counts}
+    absent node that returns: {test: restore/checks/test_newer_disk.py::test_an_absent_node_is_not_searched}
+    second restore: {test: control_plane/facts/test_better_copies.py::test_writes_that_a_recorded_restore_has_given_up_do_not_count}
     late rollback: {because: It chooses no backup. It returns to the data that the run has set aside.}
     to restored: {because: It chooses no backup. It returns to the data that the rollback has set aside.}
     new machines: {because: The check new-machines requires hosts without data.}
 
   A backup that runbook has chosen shares a CA with the hosts:
-    named source: {test: checks/test_backups_cluster.py::test_a_named_file_may_have_another_ca}
-    chosen source: {test: checks/test_backups_cluster.py::test_a_chosen_backup_with_another_ca_is_refused}
+    named source: {test: restore/checks/test_backups_cluster.py::test_a_named_file_may_have_another_ca}
+    chosen source: {test: restore/checks/test_backups_cluster.py::test_a_chosen_backup_with_another_ca_is_refused}
     absent node that returns: {because: It gets the snapshot that was checked against the other hosts.}
-    second restore: {test: checks/test_backups_cluster.py::test_a_chosen_backup_with_another_ca_is_refused}
+    second restore: {test: restore/checks/test_backups_cluster.py::test_a_chosen_backup_with_another_ca_is_refused}
     late rollback: {because: The data is the hosts' own.}
     to restored: {because: That data passed the check when the run began.}
     new machines: {because: They have no CA yet and get the CAs of the backup.}
@@ -65,41 +65,41 @@ rules:
 
   A database that only etcd has open is saved before etcd is stopped:
     named source:
-      test: cluster/test_open_database.py::test_the_step_that_stops_etcd_saves_first[present-a restore]
+      test: hosts/programs/test_open_database.py::test_the_step_that_stops_etcd_saves_first[present-a restore]
     chosen source:
-      test: cluster/test_open_database.py::test_the_step_that_stops_etcd_saves_first[present-a restore]
+      test: hosts/programs/test_open_database.py::test_the_step_that_stops_etcd_saves_first[present-a restore]
     absent node that returns:
-      test: cluster/test_open_database.py::test_the_step_that_stops_etcd_saves_first[returning-a restore]
+      test: hosts/programs/test_open_database.py::test_the_step_that_stops_etcd_saves_first[returning-a restore]
     second restore:
-      test: cluster/test_open_database.py::test_the_step_that_stops_etcd_saves_first[present-a restore]
+      test: hosts/programs/test_open_database.py::test_the_step_that_stops_etcd_saves_first[present-a restore]
     late rollback:
-      test: cluster/test_open_database.py::test_the_step_that_stops_etcd_saves_first[present-a late rollback]
+      test: hosts/programs/test_open_database.py::test_the_step_that_stops_etcd_saves_first[present-a late rollback]
     to restored:
-      test: cluster/test_open_database.py::test_the_step_that_stops_etcd_saves_first[present-to-restored]
+      test: hosts/programs/test_open_database.py::test_the_step_that_stops_etcd_saves_first[present-to-restored]
     new machines: {because: No etcd runs there before the restore.}
 
   Anybody with the plan can see and remove kept data:
     named source: {test: operate/test_kept_files.py::test_a_colleague_removes_kept_data_with_the_plan_alone}
     chosen source:
-      test: survey/test_kept_data.py::test_kept_data_is_found_without_a_journal[a restore]
+      test: control_plane/facts/test_kept_data.py::test_kept_data_is_found_without_a_journal[a restore]
     absent node that returns:
-      test: survey/test_kept_data.py::test_kept_data_is_found_without_a_journal[an absent node]
+      test: control_plane/facts/test_kept_data.py::test_kept_data_is_found_without_a_journal[an absent node]
     second restore: {test: operate/test_kept_files.py::test_kept_data_stays_while_a_run_has_locked_the_hosts}
     late rollback:
-      test: survey/test_kept_data.py::test_kept_data_is_found_without_a_journal[a late rollback]
+      test: control_plane/facts/test_kept_data.py::test_kept_data_is_found_without_a_journal[a late rollback]
     to restored:
-      test: survey/test_kept_data.py::test_kept_data_is_found_without_a_journal[to-restored]
+      test: control_plane/facts/test_kept_data.py::test_kept_data_is_found_without_a_journal[to-restored]
     new machines:
-      test: survey/test_kept_data.py::test_kept_data_is_found_without_a_journal[new machines]
+      test: control_plane/facts/test_kept_data.py::test_kept_data_is_found_without_a_journal[new machines]
 
   Objects that would do harm are edited:
-    named source: {test: view/test_edits.py::test_the_dry_run_lists_the_edits_and_warns_only_of_the_other_jobs}
+    named source: {test: operate/view/test_edits.py::test_the_dry_run_lists_the_edits_and_warns_only_of_the_other_jobs}
     chosen source: {test: engine/test_edits.py::test_one_member_writes_the_edits_before_any_api_server_starts}
     absent node that returns: {test: engine/test_edits.py::test_a_node_that_returns_gets_the_edits_from_the_others}
-    second restore: {test: view/test_edits.py::test_a_second_restore_protects_what_only_the_first_runs_old_data_knows}
+    second restore: {test: operate/view/test_edits.py::test_a_second_restore_protects_what_only_the_first_runs_old_data_knows}
     late rollback: {test: engine/test_edits.py::test_a_late_rollback_makes_the_edits}
     to restored: {test: engine/test_edits.py::test_a_return_to_the_restored_data_makes_its_own_edits}
-    new machines: {test: view/test_edits.py::test_new_machines_get_the_edits_that_the_snapshot_alone_calls_for}
+    new machines: {test: operate/view/test_edits.py::test_new_machines_get_the_edits_that_the_snapshot_alone_calls_for}
 
   The fork is recorded in the plan's store:
     named source: {test: operate/test_fork_recording.py::test_the_plans_store_gets_the_record_whatever_the_source}
@@ -118,10 +118,10 @@ rules:
   A record that only the store has does not choose for a plan that requires signatures:
     named source: {because: A named file reads no record.}
     chosen source:
-      test: sources/test_signatures.py::test_an_unconfirmed_record_does_not_choose_and_either_source_can_be_restored
+      test: snapshots/sources/test_signatures.py::test_an_unconfirmed_record_does_not_choose_and_either_source_can_be_restored
     absent node that returns: {because: It gets the snapshot that the journal has pinned.}
     second restore:
-      test: sources/test_signatures.py::test_an_unconfirmed_rollback_does_not_bring_back_what_a_confirmed_restore_gave_up
+      test: snapshots/sources/test_signatures.py::test_an_unconfirmed_rollback_does_not_bring_back_what_a_confirmed_restore_gave_up
     late rollback: {because: It restores data from the hosts and reads no record.}
     to restored: {because: It restores data from the hosts and reads no record.}
-    new machines: {test: sources/test_signatures.py::test_an_unconfirmed_record_does_not_choose_on_new_machines}
+    new machines: {test: snapshots/sources/test_signatures.py::test_an_unconfirmed_record_does_not_choose_on_new_machines}

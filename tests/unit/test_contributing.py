@@ -19,10 +19,10 @@ PLAN = Path(__file__).parents[2] / "plans" / "ha.yaml"
 PAGE = Path(__file__).parents[2] / "docs/dev/recipes.md"
 CHECK_IMPORTS = """from collections.abc import Iterator, Sequence
 from runbook.hosts.commands import is_node, read_only_command
-from runbook.model.check import Answers, Check, hosts_that_answered
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan
-from runbook.model.step import Command, RunInputs, Target
+from runbook.plan.check import Answers, Check, hosts_that_answered
+from runbook.plan.finding import Finding
+from runbook.plan.plan import Plan
+from runbook.plan.step import Command, RunInputs, Target
 """
 STEP = '''class ToyStep(Step, id="ToyStep"):
     """Say that all is done."""
@@ -39,9 +39,9 @@ STEP = '''class ToyStep(Step, id="ToyStep"):
 
 VERIFY: tuple'''
 LIFE = """
-from runbook.procedures.replay import replay
-from runbook.view import status
-from runbook.view.report.attempts import read_activity
+from runbook.operate.replay import replay
+from runbook.operate.view import status
+from runbook.operate.view.report.attempts import read_activity
 from tests.support.fake import sweep
 from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.sessions import RUN_INPUTS, RUN, Simulation, plan
@@ -61,13 +61,13 @@ other = Simulation(plan())
 other.until("SwapData", "DONE")
 print("rolled back", other.session("backward"))
 """
-IMPORTS = """from runbook.cluster.commands import path_in_generation_dir
+IMPORTS = """from runbook.hosts.programs.commands import path_in_generation_dir
 from runbook.hosts.commands import read_only_command
-from runbook.model.step import EMPTY_PROBE, Command, probe
+from runbook.plan.step import EMPTY_PROBE, Command, probe
 """
 STORE = '''"""A store from scratch."""
 
-from runbook.stores.files import LocalStore
+from runbook.snapshots.stores.files import LocalStore
 
 
 def open_store(location, hosts, tell):
@@ -151,15 +151,17 @@ def copy(tmp_path: Path) -> Copy:
 
 def test_a_check_is_one_file_and_a_line_in_a_list(copy: Copy) -> None:
     copy.add("checks/preflight/toy.py", CHECK_IMPORTS + examples("check")[0])
-    lists = copy.package / "procedures/etcd/check_lists.py"
-    text = lists.read_text().replace("PREFLIGHT = ", "from runbook.checks.preflight.toy import MyCheck\nPREFLIGHT = ")
+    lists = copy.package / "restore/check_lists.py"
+    text = lists.read_text().replace(
+        "PREFLIGHT = ", "from runbook.restore.checks.preflight.toy import MyCheck\nPREFLIGHT = "
+    )
     lists.write_text(text.replace("Webhooks()", "Webhooks(), MyCheck()"))
     first = json.loads(copy.type("preview", "--output", "json", str(PLAN)))["steps"][0]
     assert "MyCheck" in [check["id"] for check in first["checks"]]
 
 
 def test_a_step_is_one_class_in_its_phase(copy: Copy) -> None:
-    phase = copy.package / "procedures/etcd/steps/verify.py"
+    phase = copy.package / "restore/steps/verify.py"
     text = phase.read_text().replace("VERIFY: tuple", IMPORTS + STEP, 1)
     phase.write_text(text.replace("    VerifyCluster(),\n", "    VerifyCluster(),\n    ToyStep(),\n"))
     assert json.loads(copy.type("preview", "--output", "json", str(PLAN)))["steps"][-1]["id"] == "ToyStep"
@@ -202,7 +204,7 @@ def examples(subject: str = "step") -> list[str]:
 
 
 def add_after_stage_snapshot(copy: Copy, step: str) -> None:
-    phase = copy.package / "procedures/etcd/steps/prepare.py"
+    phase = copy.package / "restore/steps/prepare.py"
     text = phase.read_text().replace("    StageSnapshot(),\n", "    StageSnapshot(),\n    LeaveNote(),\n")
     text = text.replace("PREPARE: tuple", f"{IMPORTS}{step}\n\nPREPARE: tuple")
     phase.write_text(text)

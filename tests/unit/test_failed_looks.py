@@ -101,8 +101,8 @@ LOOKS = {
     "a followed log": Look("read_log", "~/lock 0 9", "cnVu"),
     "a disk's mount": Look("collectors/disks", "pods /proc/self", "\t/proc\t"),
     "k3s's snapshots": Look("k3s_server signs_of_distributions", "~/none", "newest etcd.yaml"),
-    "a run's commands": Look("say diagnose/scripts/restore", "9 999 ~/runs ~/none -", "r/commands/StopEtcd"),
-    "a saved log": Look("say diagnose/scripts/log", "9 999 etcd 9 999 ~/runs -", "etcd.1.log"),
+    "a run's commands": Look("say triage/bug_report/scripts/restore", "9 999 ~/runs ~/none -", "r/commands/StopEtcd"),
+    "a saved log": Look("say triage/bug_report/scripts/log", "9 999 etcd 9 999 ~/runs -", "etcd.1.log"),
 }
 
 

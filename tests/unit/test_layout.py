@@ -34,18 +34,30 @@ def test_a_host_of_the_lab_needs_only_the_standard_library_and_yaml() -> None:
 
 POD_COMMAND = re.compile(r"^(crictl|etcd\.yaml)$|^crictl |\(crictl |/etcd\.yaml")
 KNOW_STATIC_PODS = (
-    *("supervisors/static_pods/", "supervisors/kubeadm/", "checks/static_pods/", "lab/", "drill/", "demo/"),
+    *(
+        "control_plane/supervisors/static_pods/",
+        "control_plane/supervisors/kubeadm/",
+        "restore/checks/static_pods/",
+        "lab/",
+        "drill/",
+        "demo/",
+    ),
     # docs/dev/architecture.md says what these need them for. Add none.
     *(
-        "cluster/tools.py",
-        "cluster/find_tool.sh",
-        "cluster/run_tool.sh",
+        "hosts/programs/tools.py",
+        "hosts/programs/find_tool.sh",
+        "hosts/programs/run_tool.sh",
         "discovery/",
-        "survey/discovering/",
+        "control_plane/facts/discovering/",
         "diagnose/",
     ),
-    *("checks/repair/", "checks/scripts/", "checks/preflight/etcd_tools.py", "checks/preflight/snapshot_integrity.py"),
-    *("checks/verify/workloads.py", "backup/member_choice.py"),
+    *(
+        "repair/checks/",
+        "control_plane/checks/scripts/",
+        "restore/checks/preflight/etcd_tools.py",
+        "restore/checks/preflight/snapshot_integrity.py",
+    ),
+    *("restore/checks/verify/workloads.py", "backup/member_choice.py"),
 )
 
 
@@ -61,5 +73,5 @@ def test_only_their_supervisor_has_commands_for_static_pods() -> None:
         code = "\n".join(line for line in path.read_text().splitlines() if not line.lstrip().startswith("#"))
         if re.search(r"crictl(?!\.yaml)|[/$]etcd\.yaml|\.yaml\"? \]", code):
             found.add(path.relative_to(PACKAGE).as_posix())
-    assert "supervisors/static_pods/scripts/await_stopped.sh" in found
+    assert "control_plane/supervisors/static_pods/scripts/await_stopped.sh" in found
     assert sorted(name for name in found if not name.startswith(KNOW_STATIC_PODS)) == []

@@ -19,7 +19,7 @@ YAML = re.compile(
 )
 EXCEPTIONS = {
     "base/find_manifest.sh": "etcd's host may lack kubectl; it only picks a file, which the checks then parse",
-    "cluster/k3s_server.sh": "only for printed advice; the file has tokens, and it says where RKE2's kubectl is",
+    "hosts/programs/k3s_server.sh": "only for printed advice; the file has tokens, and it says where RKE2's kubectl is",
     "drill/game_day/damage.sh": "breaks the lab's own manifest on purpose",
 }
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import click
 import pytest
-import runbook.procedures
 import yaml
 
+import runbook.restore
 from runbook.cli.main import cli
 from runbook.plan.procedure import Procedure
 
@@ -19,7 +19,7 @@ TABLE = yaml.safe_load((HERE / "safety_rules.yaml").read_text())
 
 def list_procedures():
     """Return the names of the procedures that put data in place. A repair builds its procedure for each plan."""
-    package = Path(runbook.procedures.__file__).parent
+    package = Path(runbook.restore.__file__).parent
     names = set()
     for file in package.rglob("procedure.py"):
         module = importlib.import_module(".".join(file.relative_to(package.parents[1]).with_suffix("").parts))

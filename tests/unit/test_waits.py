@@ -7,11 +7,19 @@ from pathlib import Path
 
 import runbook
 
-ASKED = {"survey/discovering/read_lock.sh", "cluster/read_certificates.sh", "cluster/renewable.sh"}
-ASKED |= {f"survey/collectors/{name}.sh" for name in ("databases", "etcd_metrics", "machine")}
-ASKED |= {"supervisors/static_pods/observer/containers.sh", "triage/kept_hashes.sh"}
-ASKED |= {"supervisors/kubeadm/reverting/find_copies.sh", "backup/follow/clock.sh", "cluster/kept_data.sh"}
-ASKED |= {"checks/scripts/log_age.sh"}
+ASKED = {
+    "control_plane/facts/discovering/read_lock.sh",
+    "hosts/programs/read_certificates.sh",
+    "hosts/programs/renewable.sh",
+}
+ASKED |= {f"control_plane/facts/collectors/{name}.sh" for name in ("databases", "etcd_metrics", "machine")}
+ASKED |= {"control_plane/supervisors/static_pods/observer/containers.sh", "triage/kept_hashes.sh"}
+ASKED |= {
+    "control_plane/supervisors/kubeadm/reverting/find_copies.sh",
+    "backup/follow/clock.sh",
+    "hosts/programs/kept_data.sh",
+}
+ASKED |= {"control_plane/checks/scripts/log_age.sh"}
 """The scripts that ask for the date because it is what they report, or compare with a certificate's or a file's."""
 
 

@@ -1,7 +1,7 @@
 """The one survey of a pass of checks: what each check asks, and which answers it has or lacks.
 
-The driver of ``runbook.survey.collecting`` puts the questions. Collectors and checks share its round trips, and no
-question is put twice.
+The driver of ``runbook.control_plane.facts.collecting`` puts the questions. Collectors and checks share its round
+trips, and no question is put twice.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ from runbook.control_plane.facts.collecting import Collector
 
 
 def _find_instances[Part](package: str, kind: type[Part]) -> Iterator[Part]:
-    parent = importlib.import_module(f"runbook.survey.{package}")
+    parent = importlib.import_module(f"runbook.control_plane.facts.{package}")
     for module in pkgutil.iter_modules(parent.__path__, f"{parent.__name__}."):
         yield from (value for value in vars(importlib.import_module(module.name)).values() if isinstance(value, kind))
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 class Supervisor(ABC):
     """Commands and probes for the services of one host in one run, without I/O.
 
-    Services have the names of ``runbook.model.services``. Every command can be repeated after an interruption at any
+    Services have the names of ``runbook.plan.services``. Every command can be repeated after an interruption at any
     point. A run keeps a copy of each service's configuration, and stops a service only while that copy is identical.
     """
 
@@ -214,7 +214,7 @@ class EditingSupervisor(Supervisor):
 
     @abstractmethod
     def fence(self) -> list[Action]:
-        """Stop all its services, so that they stay stopped beyond the run; see ``runbook.supervisors.fence``."""
+        """Stop all its services, so that they stay stopped beyond the run; see ``runbook.control_plane.supervisors.fence``."""
 
 
 class DataMovingSupervisor(EditingSupervisor):

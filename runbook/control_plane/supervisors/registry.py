@@ -50,7 +50,7 @@ def api_editor(target: Target) -> EditingSupervisor:
 def mover(target: Target) -> DataMovingSupervisor:
     """Return etcd's supervisor as one that can move the data, for ``strategy: new-directory``.
 
-    Raises TypeError for a unit, for which ``runbook.planfile.supervisor_rules`` refuses that strategy.
+    Raises TypeError for a unit, for which ``runbook.plan.file.supervisor_rules`` refuses that strategy.
     """
     supervisor = editor(target)
     if not isinstance(supervisor, DataMovingSupervisor):

@@ -43,7 +43,7 @@ class Page:
 
     def html(self) -> str:
         """Return a page that needs no other file."""
-        templates = resources.files("runbook.fleet") / "templates"
+        templates = resources.files("runbook.drill.fleet") / "templates"
         template = make_environment(lambda name: (templates / name).read_text("utf-8")).get_template("fleet.html")
         return template.render(page=self, head=self.head).encode("ascii", "xmlcharrefreplace").decode()
 

@@ -45,7 +45,7 @@ def render(inventory: Inventory, verb: str) -> str:
         "ports": sorted(set(schedule.ports or map(_port, stores))),
         "networks": tuple({"ipBlock": {"cidr": network}} for network in schedule.networks) or None,
     }
-    return fill("runbook.fleet", "fleet.yaml", values, lambda value, _: format_scalar(value))
+    return fill("runbook.drill.fleet", "fleet.yaml", values, lambda value, _: format_scalar(value))
 
 
 def _port(store: StoreLocation) -> int:

@@ -1,10 +1,11 @@
 """The journal: append-only, one JSON object per line, each line fsynced before its action starts.
 
 Every line has ``seq`` (from 1), ``at`` (RFC 3339, UTC), ``epoch``, ``event``, ``prev`` (SHA-256 of the previous line in
-hex; zeros for the first), ``sum`` and ``sig`` (``runbook.runs.signing``), and, if they apply, ``step`` and ``host``.
-The first line contains the public key for its own signature and those of the following lines; an ``adopted`` line
-contains a new key. The first line also names the journal's ``format``. ``runbook.runs.migrations`` describes the
-unsigned journals. A crash may leave a torn last line, which is dropped. Any other damage is reported as an error.
+hex; zeros for the first), ``sum`` and ``sig`` (``runbook.engine.runs.signing``), and, if they apply, ``step`` and
+``host``. The first line contains the public key for its own signature and those of the following lines; an ``adopted``
+line contains a new key. The first line also names the journal's ``format``. ``runbook.engine.runs.migrations``
+describes the unsigned journals. A crash may leave a torn last line, which is dropped. Any other damage is reported as
+an error.
 """
 
 from __future__ import annotations
@@ -334,7 +335,7 @@ class _FileEnd(NamedTuple):
 
 
 class Journal:
-    """One run's journal, open for appending by one process; ``runbook.runs.directory`` holds the lock.
+    """One run's journal, open for appending by one process; ``runbook.engine.runs.directory`` holds the lock.
 
     The signing key is in the same directory. A new or unsigned journal gets a new key.
     """

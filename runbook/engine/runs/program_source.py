@@ -28,7 +28,7 @@ _RELEASE_FILE_NAME = re.compile(r"runbook(?:-arm64)?|[A-Za-z0-9][A-Za-z0-9._+-]{
 
 def origin() -> dict[str, str]:
     """Return ``commit``, ``file`` and ``sha256``, as far as they are known. Reads only files, and never raises."""
-    package = Path(__file__).resolve().parents[1]
+    package = Path(__file__).resolve().parents[2]
     try:
         if recorded := _read_recorded_commit(package):
             return (_identify_one_file() or _read_direct_url()) | recorded
@@ -39,7 +39,7 @@ def origin() -> dict[str, str]:
 
 def _read_recorded_commit(package: Path) -> dict[str, str]:
     """Return the commit that setup.py or `git archive` has recorded. In a clone, the file has a placeholder."""
-    file = package / "runs/commit.txt"
+    file = package / "engine/runs/commit.txt"
     return _keep_valid({"commit": file.read_text().strip()}) if file.is_file() else {}
 
 

@@ -1,4 +1,4 @@
-"""Replay a journal: each event changes the state of the run (:class:`runbook.runs.run_history.RunHistory`)."""
+"""Replay a journal: each event changes the state of the run (:class:`runbook.engine.runs.run_history.RunHistory`)."""
 
 from __future__ import annotations
 

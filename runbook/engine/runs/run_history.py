@@ -107,7 +107,7 @@ class RunHistory:
     halted_from: RunStatus | None = None
     why: str = ""
     reason: str = ""
-    """The code that belongs to ``why``, see ``runbook.model.reason``."""
+    """The code that belongs to ``why``, see ``runbook.plan.reason``."""
     rollback_why: str = ""
     rollback_reason: str = ""
     steps: dict[str, StepState] = field(default_factory=dict)
@@ -281,7 +281,7 @@ class RunHistory:
 
     @property
     def is_unsigned(self) -> bool:
-        """True if the run was begun without signatures; see :mod:`runbook.runs.migrations`."""
+        """True if the run was begun without signatures; see :mod:`runbook.engine.runs.migrations`."""
         return migrations.is_of_first_release(self.header)
 
     @property

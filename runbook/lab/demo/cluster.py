@@ -32,7 +32,7 @@ from runbook.lab.toolchain import Toolchain
 
 BOOT_TIMEOUT = 120
 """Seconds for the hosts to start. An idle machine needs about five."""
-SSH_SERVER = "runbook.demo.ssh_server"
+SSH_SERVER = "runbook.lab.demo.ssh_server"
 
 
 @dataclass(frozen=True)
@@ -98,7 +98,7 @@ def _directory_with_keeper(parent: Path) -> Iterator[tuple[Path, TextIO]]:
     with tempfile.TemporaryDirectory(prefix="runbook-demo-", dir=parent) as top:
         reading, writing = os.pipe()
         with open(reading) as orders, Path(top, "keeper.log").open("w") as log:
-            argv = [sys.executable, "-m", "runbook.demo.keeper", top]
+            argv = [sys.executable, "-m", "runbook.lab.demo.keeper", top]
             keeper = subprocess.Popen(
                 argv, stdin=orders, stdout=log, stderr=log, env=python_environment(), cwd="/", start_new_session=True
             )

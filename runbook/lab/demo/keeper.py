@@ -1,4 +1,4 @@
-"""The parent of all the hosts' processes: ``python -m runbook.demo.keeper DIRECTORY``.
+"""The parent of all the hosts' processes: ``python -m runbook.lab.demo.keeper DIRECTORY``.
 
 Each line of its input has the options of a process to start. The input ends when the demo does, even by SIGKILL. The
 keeper then ends what it has started, and removes the directory.

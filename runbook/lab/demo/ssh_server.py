@@ -1,4 +1,4 @@
-"""The SSH servers of the demo's hosts: ``python -m runbook.demo.ssh_server FILE``, with a JSON list of `Settings`.
+"""The SSH servers of the demo's hosts: ``python -m runbook.lab.demo.ssh_server FILE``, with a JSON list of `Settings`.
 
 A server takes one key, and runs commands. It has no password, terminal, forwarding or subsystem. OpenSSH's server is
 often missing, and would start the user's own login shell.

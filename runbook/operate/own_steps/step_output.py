@@ -15,7 +15,7 @@ from runbook.plan.transport import CommandRecorder, Hosts
 
 @dataclass(frozen=True)
 class OutputRecorder:
-    """A :class:`runbook.model.transport.CommandRecorder` that writes a command's file before the journal's line."""
+    """A :class:`runbook.plan.transport.CommandRecorder` that writes a command's file before the journal's line."""
 
     recorder: CommandRecorder
     logs: StepLogs

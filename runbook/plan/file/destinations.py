@@ -28,7 +28,7 @@ def split_destinations(tree: Tree) -> list[Fault]:
 
 
 def parse_for_editing(text: bytes) -> Any:
-    """Return a valid plan as :func:`runbook.planfile.yaml_tree.to_editable` does, with its hosts rewritten."""
+    """Return a valid plan as :func:`runbook.plan.file.yaml_tree.to_editable` does, with its hosts rewritten."""
     tree, _ = parse(text)
     split_destinations(tree)
     return to_editable(tree)

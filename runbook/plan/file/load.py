@@ -1,7 +1,7 @@
-"""Load plan files: parse the YAML, check it, and build a :class:`runbook.model.plan.Plan`.
+"""Load plan files: parse the YAML, check it, and build a :class:`runbook.plan.plan.Plan`.
 
 All errors are reported at once, each with line and column. ``load`` returns the plan, ``validate`` only the problems;
-``load_backup`` loads a :class:`runbook.model.backup_plan.Backup`. They open no connection and do not check whether the
+``load_backup`` loads a :class:`runbook.plan.backup_plan.Backup`. They open no connection and do not check whether the
 snapshot exists. Only ``validate(…, check_secrets=True)`` reads more than the plan file.
 """
 

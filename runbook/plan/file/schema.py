@@ -60,7 +60,7 @@ _OTHER_WORDS = {
 
 def path_of(kind: str) -> Path:
     """Return the path of the schema file of one kind, as installed on this machine."""
-    package = Path(__file__).parents[1]
+    package = Path(__file__).parents[2]
     installed = package / "schemas"  # a checkout has the schemas next to the package
     return (installed if installed.is_dir() else package.with_name("schemas")) / KINDS[kind]
 

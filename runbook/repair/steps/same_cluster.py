@@ -1,7 +1,8 @@
 """Tell whether a member still has the cluster with which the repair began.
 
 Hours may pass before a `resume` or a `finish`, and a member that has lost its data meanwhile leads an empty cluster at
-once. So each member notes its cluster at the start; ``runbook.cluster.identity`` says why by the namespace kube-system.
+once. So each member notes its cluster at the start; ``runbook.hosts.programs.identity`` says why by the namespace
+kube-system.
 """
 
 from __future__ import annotations

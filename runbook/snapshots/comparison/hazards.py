@@ -2,7 +2,7 @@
 
 Each hazard is one rule, with its row before the run and its task afterwards. To add one, define it here and put it into
 :data:`HAZARDS`. Every screen and the JSON then have it. If the keys do not show it, leave out ``find``, and let a check
-yield ``runbook.checks.hazard_findings.warn_of_hazard``.
+yield ``runbook.restore.checks.hazard_findings.warn_of_hazard``.
 """
 
 from __future__ import annotations

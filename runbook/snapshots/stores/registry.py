@@ -12,7 +12,7 @@ from runbook.snapshots.stores.stall_warning import Tell, tell_nobody
 
 
 def open_store(location: StoreLocation, hosts: Plan | None, tell: Tell = tell_nobody) -> Store:
-    """Return the store at ``location``; see :mod:`runbook.stores.schemes`. Raises StoreTrouble.
+    """Return the store at ``location``; see :mod:`runbook.snapshots.stores.schemes`. Raises StoreTrouble.
 
     Connects only if necessary. The store requires the signature that the plan ``hosts`` requires.
     """

@@ -144,10 +144,10 @@ class Sidecar:
     """Which Kubernetes cluster the snapshot is of; None if that was not recorded."""
     suspect: str = ""
     """Why it is not of the cluster of the store's good snapshots: see
-    :func:`runbook.cluster.identity.find_mismatch`."""
+    :func:`runbook.hosts.programs.identity.find_mismatch`."""
     bundle: StoredBundle | None = None
     base: bool = False
-    """The follower took it. :func:`runbook.stores.migrations.is_base` also knows the bases that lack this key."""
+    """The follower took it. :func:`runbook.snapshots.stores.migrations.is_base` also knows the bases that lack this key."""
     log_keep: int = 0
     """Of a base: the follower's ``follow.keep`` in seconds; 0 if unknown."""
     new_cluster: bool = False

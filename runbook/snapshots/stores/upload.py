@@ -30,7 +30,7 @@ from runbook.snapshots.stores.sidecar import (
 
 @dataclass(frozen=True)
 class SnapshotMetadata:
-    """The metadata of a snapshot, as in :class:`runbook.stores.sidecar.Sidecar`."""
+    """The metadata of a snapshot, as in :class:`runbook.snapshots.stores.sidecar.Sidecar`."""
 
     cluster: str
     at: datetime

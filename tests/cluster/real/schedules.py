@@ -35,7 +35,7 @@ RHEL = "/etc/sudoers.d/secure-path"
 INSTALLED = "/etc/runbook/printed.env /etc/systemd/system/*-printed.*"
 CLUSTERS, DAMAGED, UNSIGNED = 20, 7, 13
 """The size of the fleet, and the indexes of its two bad backups."""
-WORKERS = "grep -l 'runbook.fleet.worke[r]' /proc/[0-9]*/cmdline | wc -l"
+WORKERS = "grep -l 'runbook.drill.fleet.worke[r]' /proc/[0-9]*/cmdline | wc -l"
 
 
 class LabS3(S3):

@@ -14,11 +14,11 @@ NEEDED += (
     "CHANGELOG.md",
     "plans/team/.gitignore",
     "runbook/__init__.py",
-    "runbook/runs/commit.txt",
-    "runbook/runs/__init__.py",
-    "runbook/runs/program_source.py",
+    "runbook/engine/runs/commit.txt",
+    "runbook/engine/runs/__init__.py",
+    "runbook/engine/runs/program_source.py",
 )
-ASK = "import json, runbook.runs.program_source as it; print(json.dumps(it.origin()))"
+ASK = "import json, runbook.engine.runs.program_source as it; print(json.dumps(it.origin()))"
 
 
 @pytest.mark.parametrize("source", ["clone", "git-archive", "source-archive"])
@@ -29,7 +29,7 @@ def test_an_installation_names_its_commit(source, tmp_path):
     for name in NEEDED:
         (clone / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, clone / name)
-    (clone / "runbook/runs/commit.txt").write_text("$Format:%H$\n")  # these tests may run in an archive
+    (clone / "runbook/engine/runs/commit.txt").write_text("$Format:%H$\n")  # these tests may run in an archive
     git = ("git", "-C", clone, "-c", "user.name=Test", "-c", "user.email=test@example.org")
     for words in (("init",), ("add", "."), ("commit", "-m", "All")):
         run(*git, *words)

@@ -252,8 +252,8 @@ def test_a_prefix_does_not_match_a_longer_prefix(bucket: Site) -> None:
 
 PEAK = r"""
 import os, re, sys
-from runbook.model.plan import StoreLocation
-from runbook.stores.buckets import ObjectStorage
+from runbook.plan.plan import StoreLocation
+from runbook.snapshots.stores.buckets import ObjectStorage
 store, count = ObjectStorage(StoreLocation(sys.argv[1], endpoint=sys.argv[2])), int(sys.argv[3])
 block = os.urandom(1 << 20)
 store.write("big.db", (block for _ in range(count)))

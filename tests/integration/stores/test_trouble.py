@@ -115,7 +115,7 @@ def test_keys_of_a_profile(aws: Site, monkeypatch: pytest.MonkeyPatch, tmp_path:
 @pytest.mark.parametrize("size", [pytest.param(1, id="one-part"), pytest.param(20, id="many-parts")])
 def test_checksums_as_amazon_gets_them(aws: Site, monkeypatch: pytest.MonkeyPatch, size: int) -> None:
     """The server verifies them, here in a bucket with Object Lock."""
-    monkeypatch.setattr("runbook.stores.providers.aws._is_amazon", lambda _: True)
+    monkeypatch.setattr("runbook.snapshots.stores.providers.aws._is_amazon", lambda _: True)
     aws.server.make_locked_bucket(name := f"locked-{size}")
     with wire(aws.server.port) as one:
         store = ObjectStorage(replace(aws.server.place("p", name), endpoint=f"http://127.0.0.1:{one.port}"))

@@ -251,8 +251,8 @@ def test_the_file_of_a_concurrent_writer_is_kept_and_reported(bucket: Site, monk
 
 WRITER = """
 import os, sys, time
-from runbook.model.plan import StoreLocation
-from runbook.stores.buckets import ObjectStorage
+from runbook.plan.plan import StoreLocation
+from runbook.snapshots.stores.buckets import ObjectStorage
 def slow():
     for _ in range(int(sys.argv[3])):
         yield os.urandom(1 << 20)

@@ -29,7 +29,7 @@ from runbook.repair.scripts import BRING_BACK, REISSUE, RENEW
 from tests.lab.faults.loop_disk import MKFS, LoopDisk, Loss, NotOurs, cut_power, with_own_mounts
 
 pytestmark = pytest.mark.long
-RESTORE, REPAIR, PODS = "procedures/etcd/scripts", "procedures/etcd/repair/scripts", "supervisors/static_pods"
+RESTORE, REPAIR, PODS = "restore/scripts", "repair/scripts", "control_plane/supervisors/static_pods"
 SYNC = """#!/bin/sh
 read -r left < "$0.left"
 echo $((left - 1)) > "$0.left"
@@ -226,7 +226,7 @@ def units(h):
     assert h.ends(systemd.STOP, stop)
     h.step(systemd.PUT_BACK, system, saved, h.run, "", "", unit)
     assert f"ConditionPathExists=!{fence}" in fence.read_text()
-    h.step(script("supervisors/fence/lift"), "", system, fenced, saved)
+    h.step(script("control_plane/supervisors/fence/lift"), "", system, fenced, saved)
     assert not fence.exists()
 
     assert h.ends(systemd.STOP, stop)
@@ -259,7 +259,7 @@ def manifests(h):
     h.step(script(f"{PODS}/scripts/start"), h.manifests, saved, "r", "", "", "etcd")
     h.step(script(f"{PODS}/repair_scripts/hide"), h.manifests, fenced, none, "etcd.yaml")
     h.step(script(f"{PODS}/scripts/park"), h.manifests, fenced, "", "etcd")
-    h.step(script("supervisors/fence/lift"), h.manifests, none, fenced, saved)
+    h.step(script("control_plane/supervisors/fence/lift"), h.manifests, none, fenced, saved)
     h.has("pod", h.manifests / "etcd.yaml", h.manifests / ".etcd.yaml.removed")
 
 
@@ -267,25 +267,27 @@ def edits(h):
     file, copy, edited, kept = h.manifests / "etcd.yaml", h.run / "edit.old", h.run / "edit.new", h.run / "first"
 
     def begin():
-        assert h.ends(script("cluster/begin_edit"), (file, copy))
+        assert h.ends(script("hosts/programs/begin_edit"), (file, copy))
         edited.write_text("edited\n")
 
-    h.step(script("cluster/begin_edit"), file, copy)
+    h.step(script("hosts/programs/begin_edit"), file, copy)
     h.has("pod", copy)
-    h.step(script("cluster/end_edit"), file, copy, edited, kept, first=begin, scratch=(copy, edited))
+    h.step(script("hosts/programs/end_edit"), file, copy, edited, kept, first=begin, scratch=(copy, edited))
     h.has("edited", file)
     h.has("pod", kept)
-    fetch = script("procedures/etcd/fresh/patiently", "procedures/etcd/moving/fetch_config_maps")
+    fetch = script("restore/fresh_hosts/patiently", "restore/moving/fetch_config_maps")
     h.step(fetch, "5", h.run / "maps", "a/b", "sh", "-c", "echo map")
     h.has("map", h.run / "maps/b")
 
 
 def certificates(h):
     file, kept = h.home / "etc/a.crt", h.run / "old"
-    h.step(script("cluster/replace_file") + 'set -e; keep_in "$1" "$2"; echo new | replace_file "$2"', kept, file)
+    h.step(
+        script("hosts/programs/replace_file") + 'set -e; keep_in "$1" "$2"; echo new | replace_file "$2"', kept, file
+    )
     h.has("new", file)
     h.has("old", Path(f"{kept}{file}"))
-    h.step(script("supervisors/kubeadm/put_back"), h.run / "bundle", kept)
+    h.step(script("control_plane/supervisors/kubeadm/put_back"), h.run / "bundle", kept)
     h.has("old", file)
 
 
@@ -312,7 +314,14 @@ def renewal_and_reissue(h):
 def other_manifests(h):
     saved = h.run / "manifests"
     h.prepare("echo former > data/etcd.yaml; cp -a etc/manifests var/runs/r; echo mended > etc/manifests/etcd.yaml")
-    h.step(script("supervisors/kubeadm/reverting/stage"), h.manifests, h.run, "stacked", h.home / "data", "etcd")
+    h.step(
+        script("control_plane/supervisors/kubeadm/reverting/stage"),
+        h.manifests,
+        h.run,
+        "stacked",
+        h.home / "data",
+        "etcd",
+    )
     h.has("former", h.run / "former/etcd.yaml")
     checked, second = hashlib.sha256(b"mended\n").hexdigest(), saved / "etcd.yaml.2"  # a repetition adds a copy
     h.step(script(f"{PODS}/scripts/accept"), h.manifests, saved, checked, "etcd.yaml", scratch=[second])
@@ -351,7 +360,7 @@ def new_machine(h):
 
     h.install(kubeadm=KUBEADM)
     h.prepare("rm etc/manifests/*; mkdir etc/pki data/kubelet; touch data/kubelet/theirs")
-    h.step(script("supervisors/kubeadm/note_kubelet"), h.run / "note")
+    h.step(script("control_plane/supervisors/kubeadm/note_kubelet"), h.run / "note")
     h.has("theirs", h.run / "note")
     before = h.files()
     h.step(MAKE_WAY, *places, pack, work, kept, file, h.manifests / "vip.yaml", first=upload)
@@ -363,7 +372,7 @@ def new_machine(h):
     h.has("new", h.manifests / "vip.yaml")
     h.prepare("rm etc/manifests/vip.yaml")
     h.step(UNISSUE, pack, work, h.run / "manifests", h.manifests)
-    h.step(script("supervisors/kubeadm/put_back"), h.run / "bundle", kept)
+    h.step(script("control_plane/supervisors/kubeadm/put_back"), h.run / "bundle", kept)
     assert h.files() == before
 
 
@@ -374,7 +383,7 @@ def undelete(h):
     replace_file(h.run / "list", b"1\ta\texact\n2\tb\texact\n")
     kubectl = ("sh", "-c", '{ cat; [ "$0" = create ] || echo b; } | sed "s/$/\tuid/"')
     drafts = [h.run / name for name in ("needs", "wanted", "present", "open", "left", "refusals", "sending", "unsure")]
-    h.step(script("undelete/create"), h.run, "list", "0", *kubectl, scratch=drafts)
+    h.step(script("revert/objects/create"), h.run, "list", "0", *kubectl, scratch=drafts)
     h.has("a\tuid\nb\tuid", h.run / "created")
     h.has("b\tuid", h.run / "done.status")
 

@@ -54,8 +54,10 @@ class DiscoveryDriver(InProcessDriver):
         shutil.copy(DB, home / "etcd.db")
         (home / "etcd.db").chmod(0o600)
         everywhere(monkeypatch, "runbook.hosts.parallel.connect", self.connect)
-        monkeypatch.setattr("runbook.discovery.stored_nodes.HostDisk", partial(Disk, self.files, self.downloads))
-        monkeypatch.setattr("runbook.stores.schemes.host.HostStore", self.store)
+        monkeypatch.setattr(
+            "runbook.triage.plan_writing.stored_nodes.HostDisk", partial(Disk, self.files, self.downloads)
+        )
+        monkeypatch.setattr("runbook.snapshots.stores.schemes.host.HostStore", self.store)
         monkeypatch.chdir(home)
 
     def store(self, _, node: str, directory: str) -> LocalStore:

@@ -68,7 +68,7 @@ class FakeDriver(Driver):
             return list(self.findings.get(group.name, []))
 
         # `no_checks` may have parted the two. With one function in both, a test's own patch reaches every user.
-        for module in ("runbook.operate.consent.checking", "runbook.checks.runner"):
+        for module in ("runbook.operate.consent.checking", "runbook.restore.checks.runner"):
             everywhere(self.patch, f"{module}.inspect", inspect)
         everywhere(self.patch, "runbook.base.clock.RealClock", lambda: self.world)
         self.patch.setattr(only_copies, "_judge_set_aside_data", keep_only_counted_data)

@@ -2,7 +2,7 @@
 
 A text is parsed once and run as generators: a program yields wherever a crash would leave another state behind. What a
 program does is the business of ``Programs``, how a text is cut into words that of ``syntax.py``.
-``tests/unit/procedures/test_fake_shell.py`` compares it with the real ``sh``.
+``tests/unit/restore/test_fake_shell.py`` compares it with the real ``sh``.
 """
 
 from __future__ import annotations

@@ -439,7 +439,7 @@ def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(
 def test_a_log_that_cannot_be_restored_is_reported_and_replaced(
     site: FollowedStore, monkeypatch, ending, recent
 ) -> None:
-    monkeypatch.setattr("runbook.members.followed.read_back.RECENT_SEGMENTS", recent)
+    monkeypatch.setattr("runbook.snapshots.members.followed.read_back.RECENT_SEGMENTS", recent)
     follower = site.follow()
     for key in "abc":
         revision = site.members[0].put(key)

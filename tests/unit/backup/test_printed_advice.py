@@ -82,8 +82,10 @@ def test_each_printed_boundary_is_restored(history, key, last):
 
 def test_a_base_with_a_lease_from_a_fast_clock_is_restored_with_a_warning(history, monkeypatch):
     ship_writes(history, base := history.save(10), [5])
-    monkeypatch.setattr("runbook.members.recovery.moment.LEASES", b"/")
-    monkeypatch.setattr("runbook.members.recovery.moment.lease_time", lambda *_: int(base.taken_at.timestamp()) + 9)
+    monkeypatch.setattr("runbook.snapshots.members.recovery.moment.LEASES", b"/")
+    monkeypatch.setattr(
+        "runbook.snapshots.members.recovery.moment.lease_time", lambda *_: int(base.taken_at.timestamp()) + 9
+    )
     report = restore_until(history, history.json(history.plan())["log_periods"][0]["from"])
     assert report.revision == REVISION
     assert any(note["id"] == "skew" and note["do"] for note in report.notes)

@@ -579,7 +579,7 @@ def test_a_file_that_the_store_refuses_does_not_count(history, monkeypatch):
 
     put_file(history, "etcd-{}.db", 1, DATA)
     monkeypatch.setattr("runbook.backup.other_backups.READ_BUDGET", 0)
-    monkeypatch.setattr("runbook.sources.copies.reading.read_backup", refuse)
+    monkeypatch.setattr("runbook.snapshots.sources.copies.reading.read_backup", refuse)
     assert "cannot read" in history.json(history.plan(), "--max-age=2h", code=3)["error"]
     assert history.list(history.plan(), "--max-age=2h", code=3).stdout.split()[:2] == ["Restorable", "unknown:"]
 

@@ -443,7 +443,7 @@ def test_runbooks_own_messages_are_never_masked() -> None:
     assert len(modules_by_text) > 5000
     masked_texts = {(module, redact(text)) for text, module in modules_by_text.items() if is_masked(text)}
     credentials = {
-        ("view/status_page/access.py", f"http/usr/bin/m1:///usr/bin/m1/?token={MASK}"),
+        ("operate/view/status_page/access.py", f"http/usr/bin/m1:///usr/bin/m1/?token={MASK}"),
     }
     assert masked_texts == credentials
 

@@ -12,7 +12,7 @@ import pytest
 PROGRAM = """
 import contextlib, signal, sys, termios, time
 from runbook.base import process
-from runbook.view.progress.keys import KeyReader
+from runbook.operate.view.progress.keys import KeyReader
 
 process.prepare_streams()
 KeyReader(print).start()

@@ -76,5 +76,5 @@ def test_every_script_that_the_code_names_exists() -> None:
     """The type checker accepts any name in a module with ``__getattr__``."""
     sources = (path.read_text() for path in Path(runbook.__file__).parent.rglob("*.py"))
     named = {one for source in sources if "scripts" in source for one in scripts_named_in(source)}
-    assert ("runbook.procedures.etcd.scripts", "SWAP") in named
+    assert ("runbook.restore.scripts", "SWAP") in named
     assert [(folder, name) for folder, name in named if not hasattr(import_module(folder), name)] == []

@@ -737,7 +737,7 @@ def test_a_crash_after_a_run_does_not_look_like_a_failed_run(responder: FakeDriv
     def crash(*_: object) -> None:
         raise ZeroDivisionError("oh")
 
-    everywhere(responder.patch, "runbook.view.report.aftercare.list_manual_tasks", crash)
+    everywhere(responder.patch, "runbook.operate.view.report.aftercare.list_manual_tasks", crash)
     typed = responder.runbook("run", str(responder.plan_path), "--yes", code=0)
     run = runs.all_runs()[0]
     assert f"{run.id}: complete" in typed.stdout

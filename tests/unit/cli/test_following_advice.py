@@ -69,7 +69,7 @@ def test_a_return_that_discards_writes(responder):
 
 def test_old_data_that_is_older_than_the_snapshot(responder):
     responder.restore()
-    responder.patch.setattr("runbook.procedures.set_aside_data.read_restored_revision", lambda *_: 10**12)
+    responder.patch.setattr("runbook.restore.set_aside_data.read_restored_revision", lambda *_: 10**12)
     follow(responder, refuse(responder, "rollback-refused", "rollback", "--discard-writes"))
     assert data_of(responder) == OLD
 
@@ -233,7 +233,9 @@ def test_a_missing_plan(responder):
 
 def test_a_full_disk_does_not_turn_a_rollback_into_a_resume(responder, cluster):
     halt_before(cluster, "StartEtcd")
-    with mock.patch("runbook.runs.journal.write_all", side_effect=OSError(errno.ENOSPC, "No space left on device")):
+    with mock.patch(
+        "runbook.engine.runs.journal.write_all", side_effect=OSError(errno.ENOSPC, "No space left on device")
+    ):
         refused = refuse(responder, "journal-unwritable", "rollback")
     follow(responder, refused)
     assert data_of(responder) == OLD

@@ -30,7 +30,7 @@ def log(monkeypatch: pytest.MonkeyPatch) -> MadeLog:
     monkeypatch.setattr("runbook.operate.forks.earlier_logs.open_host_disks", lambda *_: contextlib.nullcontext())
     monkeypatch.setattr("runbook.operate.forks.earlier_logs.read_newest_log", lambda _: disk)
     monkeypatch.setattr("runbook.operate.forks.earlier_logs.list_stored_bases", lambda _, forks, __: ([], forks))
-    monkeypatch.setattr("runbook.members.recovery.history.LoggedWrites.of_disk", lambda _: made.open())
+    monkeypatch.setattr("runbook.snapshots.members.recovery.history.LoggedWrites.of_disk", lambda _: made.open())
     return made
 
 
@@ -167,7 +167,7 @@ def test_an_hour_with_ten_deployments_fits_on_one_screen(log: MadeLog, monkeypat
         for team in range(10):
             upgrade(log, f"team-{team}", version)
             log.wait(200)
-    monkeypatch.setattr("runbook.view.history_changes.time.time", lambda: log.now)
+    monkeypatch.setattr("runbook.revert.view.history_changes.time.time", lambda: log.now)
     monkeypatch.setattr(Screen, "current", lambda: Screen(80, 24))
     lines = run_history("--since", rfc3339(log.now - 3600)).output.replace(str(PLAN), "plan.yaml").splitlines()
     assert sum("helm (team-" in line for line in lines) == 10

@@ -71,28 +71,38 @@ def test_the_readers_of_a_run_import_nothing_that_drives_or_draws_one(tmp_path: 
     env = {**os.environ, "RUNBOOK_STATE_DIR": str(tmp_path)}
     argv = [sys.executable, "-c", script, *startup.READERS]
     imported = set(subprocess.run(argv, env=env, capture_output=True, text=True, check=True).stdout.split())
-    assert "runbook.runs.replay" in imported
+    assert "runbook.engine.runs.replay" in imported
     assert not imported & {"runbook.operate", "runbook.engine", "runbook.triage", "runbook.lab"}
     assert not imported & {"rich", "jinja2", "paramiko", "transitions", "cryptography.x509", "importlib.metadata"}
-    assert not imported & {"runbook.survey", "runbook.members", "runbook.stores", "nacl", "jsonschema"}
+    assert not imported & {
+        "runbook.control_plane.facts",
+        "runbook.snapshots.members",
+        "runbook.snapshots.stores",
+        "nacl",
+        "jsonschema",
+    }
     assert not imported & {"runbook.hosts.connection", "runbook.hosts.sudo"}
-    assert not imported & {"runbook.supervisors.static_pods", "runbook.supervisors.systemd"}
-    assert not imported & {f"runbook.procedures.etcd.{other}" for other in ("repair", "fresh", "moving")}
-    assert {name for name in imported if name.startswith("runbook.checks.")} == {"runbook.checks.waiting"}
+    assert not imported & {"runbook.control_plane.supervisors.static_pods", "runbook.control_plane.supervisors.systemd"}
+    assert not imported & {f"runbook.restore.actions.{other}" for other in ("repair", "fresh", "moving")}
+    assert {name for name in imported if name.startswith("runbook.control_plane.checks.")} == {
+        "runbook.control_plane.checks.waiting"
+    }
 
 
 @pytest.mark.parametrize(
     ("module", "unneeded"),
     [
         pytest.param(
-            "cli.snapshot.push", {"runbook.checks", "runbook.procedures", "runbook.hosts.connection", "nacl"}, id="push"
+            "cli.snapshot.push",
+            {"runbook.control_plane.checks", "runbook.restore", "runbook.hosts.connection", "nacl"},
+            id="push",
         ),
         pytest.param(
             "cli.snapshot.fetch",
-            {"runbook.checks", "runbook.procedures", "runbook.hosts.connection", "nacl"},
+            {"runbook.control_plane.checks", "runbook.restore", "runbook.hosts.connection", "nacl"},
             id="fetch",
         ),
-        pytest.param("cli.triage", {"runbook.engine", "runbook.discovery.fresh_hosts", "nacl"}, id="triage"),
+        pytest.param("cli.triage", {"runbook.engine", "runbook.triage.plan_writing.fresh_hosts", "nacl"}, id="triage"),
         pytest.param("stores.providers.aws_profile", {"botocore"}, id="aws"),
     ],
 )

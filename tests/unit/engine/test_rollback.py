@@ -366,7 +366,7 @@ def test_old_data_that_is_older_than_the_snapshot_is_not_returned_to_by_accident
 ) -> None:
     """After a total loss the old data is a new, empty etcd's: the restored data is worth more."""
     assert simulation.session("forward") == "complete"
-    monkeypatch.setattr("runbook.procedures.set_aside_data.read_restored_revision", lambda *_: 10**12)
+    monkeypatch.setattr("runbook.restore.set_aside_data.read_restored_revision", lambda *_: 10**12)
     assert simulation.session("backward").startswith("Refused: ")
     assert simulation.state == "complete"
     assert simulation.error

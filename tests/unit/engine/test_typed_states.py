@@ -11,7 +11,7 @@ import runbook
 SOURCE = Path(runbook.__file__).parent
 MISSPELT = """\
 from runbook.engine.lifecycle import RunMachine
-from runbook.model.run_status import RunStatus, Trigger
+from runbook.plan.run_status import RunStatus, Trigger
 def move(machine: RunMachine) -> None:
     machine.fire(Trigger.HALT)
     machine.fire("hlat")

@@ -18,7 +18,7 @@ from runbook.plan.time_limit import TIMED_OUT
 KILLED = """
 from pathlib import Path
 from runbook.hosts.local_command import run_locally
-from runbook.model.step import Command
+from runbook.plan.step import Command
 run_locally(Command(("sh", "-c", "exec >pipe; sleep 600 & kill -9 $PPID; wait")), Path())
 """
 

@@ -14,11 +14,30 @@ import runbook
 from tests.support import uutils
 
 SCRIPT_TESTS = (
-    *("procedures/test_etcd_scripts", "supervisors/test_keep_server", "supervisors/test_manifest_links"),
-    *("procedures/test_manual", "procedures/test_restore_owner", "procedures/test_source_scripts"),
-    *("supervisors/test_stop_script", "hosts/test_scripts", "hosts/test_small_files", "hosts/test_upload"),
-    *("checks/test_scripts", "cluster/test_tools", "backup/test_capture", "diagnose/test_scripts"),
-    *("sources/test_on_node", "members/test_wal_remote", "stores/test_copying", "hosts/test_step_runner"),
+    *(
+        "restore/test_etcd_scripts",
+        "control_plane/supervisors/test_keep_server",
+        "control_plane/supervisors/test_manifest_links",
+    ),
+    *("restore/test_manual", "restore/test_restore_owner", "restore/test_source_scripts"),
+    *(
+        "control_plane/supervisors/test_stop_script",
+        "hosts/test_scripts",
+        "hosts/test_small_files",
+        "hosts/test_upload",
+    ),
+    *(
+        "restore/checks/test_scripts",
+        "hosts/programs/test_tools",
+        "backup/test_capture",
+        "triage/bug_report/test_scripts",
+    ),
+    *(
+        "snapshots/sources/test_on_node",
+        "snapshots/members/test_wal_remote",
+        "snapshots/stores/test_copying",
+        "hosts/test_step_runner",
+    ),
 )
 """The tests that run the hosts' scripts in a real shell."""
 as_root = pytest.mark.skipif(sys.platform != "linux" or os.geteuid() != 0, reason="mounts need root on Linux")

@@ -550,7 +550,7 @@ def checks(responder: FakeDriver, *others: Finding) -> None:
         whole = SnapshotWhole()
         return [*whole.judge(plan, inputs, SurveyAnswers({}, {}, whole.look(plan, inputs))), *others]
 
-    everywhere(responder.patch, "runbook.checks.runner.inspect", inspect)
+    everywhere(responder.patch, "runbook.restore.checks.runner.inspect", inspect)
 
 
 def test_the_progress_of_the_download_is_reported(responder: FakeDriver, shelf: FilledStore) -> None:

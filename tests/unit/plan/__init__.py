@@ -1,1 +1,1 @@
-"""Tests of ``runbook.model``."""
+"""Tests of ``runbook.plan``."""

@@ -1,1 +1,1 @@
-"""Tests of ``runbook.procedures``."""
+"""Tests of ``runbook.restore``."""

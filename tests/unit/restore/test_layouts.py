@@ -85,7 +85,7 @@ def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch
         getattr(other, name).return_value = answers.get(
             returns, [command] if "Command" in returns or "Action" in returns else ["other"]
         )
-    monkeypatch.setattr("runbook.supervisors.registry.StaticPods", lambda _: other)
+    monkeypatch.setattr("runbook.control_plane.supervisors.registry.StaticPods", lambda _: other)
     made = repair_plans.plan(entries) if entries else plan()
     targets = [Target(made, RUN_INPUTS, node) for node in made.nodes]
     steps = [step for step in procedure_for_plan(made).steps if not isinstance(step, CheckStep)]

@@ -45,7 +45,7 @@ def without_a_run(world, monkeypatch):
     def draft(_):
         return SimpleNamespace(render=render, hosts=(), with_access=lambda entry: entry)
 
-    monkeypatch.setattr("runbook.discovery.repair_writer.draft_undelete", draft)
+    monkeypatch.setattr("runbook.triage.plan_writing.repair_writer.draft_undelete", draft)
     monkeypatch.setattr(backup_search, "find_replaced_data", lambda _: ReplacedDataListing([], []))
     monkeypatch.setattr("runbook.operate.run.run_first_checks", check)
     monkeypatch.setattr("runbook.operate.run.exclude_silent_hosts", lambda _, inputs: inputs)

@@ -80,7 +80,9 @@ def mistake(world, monkeypatch):
     def check(plan, _, **options):
         return SimpleNamespace(findings=world.judged(Revertible(), plan), build_refusal=lambda: None)
 
-    monkeypatch.setattr("runbook.discovery.repair_writer.draft_undelete", lambda request: RevertDraft(request.snapshot))
+    monkeypatch.setattr(
+        "runbook.triage.plan_writing.repair_writer.draft_undelete", lambda request: RevertDraft(request.snapshot)
+    )
     monkeypatch.setattr("runbook.operate.run.run_first_checks", check)
     world.put(make_object("Namespace", "shop"), make_object("ConfigMap", "changed", data={"value": "good"}))
     before = str(world.writes[-1][0])

@@ -462,7 +462,9 @@ def test_a_source_gets_another_moment(source, expected):
     ],
 )
 def test_bad_options_are_refused_before_any_login(words, named, monkeypatch):
-    monkeypatch.setattr("runbook.discovery.repair_writer.draft_undelete", lambda _: pytest.fail("it has logged in"))
+    monkeypatch.setattr(
+        "runbook.triage.plan_writing.repair_writer.draft_undelete", lambda _: pytest.fail("it has logged in")
+    )
     done = invoke("revert", *words.split(), "--host=cp1", "--yes")
     assert done.exit_code == 2
     assert named in done.stderr.rpartition("Error:")[2]

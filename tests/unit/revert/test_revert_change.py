@@ -230,7 +230,9 @@ def test_the_command_writes_a_plan_with_the_revisions_and_names_the_revocation(s
         return [opened]
 
     monkeypatch.setattr(UndeleteDraft, "render", render)
-    monkeypatch.setattr("runbook.discovery.repair_writer.draft_undelete", lambda _: UndeleteDraft(None, (), ""))
+    monkeypatch.setattr(
+        "runbook.triage.plan_writing.repair_writer.draft_undelete", lambda _: UndeleteDraft(None, (), "")
+    )
     monkeypatch.setattr(LogSearch, "open_logs", open_logs)
     done = invoke("revert", "--change", str(number), "--host=cp1", "-o", str(tmp_path / "revert.yaml"))
     assert done.exit_code == 0, done.output

@@ -42,7 +42,9 @@ def moment(world, monkeypatch):
         return repair_plans.text("; ".join(f"revert: {entry.target}, from: '{entry.source}'" for entry in entries))
 
     monkeypatch.setattr(UndeleteDraft, "render", render)
-    monkeypatch.setattr("runbook.discovery.repair_writer.draft_undelete", lambda _: UndeleteDraft(None, (), ""))
+    monkeypatch.setattr(
+        "runbook.triage.plan_writing.repair_writer.draft_undelete", lambda _: UndeleteDraft(None, (), "")
+    )
     monkeypatch.setattr(DeletionSources, "open_history", open_history)
     monkeypatch.setattr(backup_search, "places_on_hosts", lambda *_: [BackupPlace(NEWER), BackupPlace(OLDER)])
     return revision

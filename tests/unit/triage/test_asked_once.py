@@ -35,7 +35,7 @@ def triage(monkeypatch, waited=0, **changes):
     hosts = Machines({key: machine for machine in machines for key in (machine.ip, machine.name)})
     monkeypatch.setattr(init, "connect", lambda *_: hosts)
     monkeypatch.setattr(init, "render", None)
-    monkeypatch.setattr("runbook.survey.facts.setup.ANSWERS_VALID_SECONDS", 1000)
+    monkeypatch.setattr("runbook.control_plane.facts.records.setup.ANSWERS_VALID_SECONDS", 1000)
     seen, source = init.ask_hosts(ASKED)
     seen = [replace(s, setup=replace(s.setup, read_at=s.setup.read_at - waited)) for s in seen]
     draft = init.draft_hosts(ASKED, seen, source)

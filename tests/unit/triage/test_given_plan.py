@@ -265,7 +265,7 @@ def test_new_machines_get_the_snapshot_that_the_plan_has_chosen(team, monkeypatc
     def stop(url: str, *_: object) -> None:
         raise Asked(url)
 
-    monkeypatch.setattr("runbook.discovery.fresh_hosts.read_backup", stop)
+    monkeypatch.setattr("runbook.triage.plan_writing.fresh_hosts.read_backup", stop)
     team.write(snapshot={"from": f"s3://backups/prod{choice}"})
     with pytest.raises(Asked) as asked:
         team.responder.init("--fresh-hosts", "--host", "10.0.1.10", "--snapshot", "git/team.yaml")

@@ -149,7 +149,7 @@ def test_a_snapshot_with_the_leases_from_before_its_restore_is_named(site, how, 
 
 
 def test_late_snapshots_that_are_not_compared_are_named(site, monkeypatch):
-    monkeypatch.setattr("runbook.sources.copies.late_arrivals.MAX_COMPARED", 0)
+    monkeypatch.setattr("runbook.snapshots.sources.copies.late_arrivals.MAX_COMPARED", 0)
     (etcd,) = site.members
     old = shutil.copy(etcd.snapshot(), site.home / "old.db")
     write(etcd, "later", 3)

@@ -99,7 +99,7 @@ class WatchedHosts:
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
         """Run read-only commands on the hosts, pass each result to ``on_answer``, and return the results.
 
-        See :meth:`runbook.model.transport.Hosts.ask`.
+        See :meth:`runbook.plan.transport.Hosts.ask`.
         """
         answers = self.hosts.ask(asks)
         for host, results in answers.items():
@@ -108,25 +108,25 @@ class WatchedHosts:
         return answers
 
     def act(self, actions: Mapping[str, Sequence[Action]], key: str, recorder: CommandRecorder) -> dict[str, Result]:
-        """Carry out each host's actions; see :meth:`runbook.model.transport.Hosts.act`."""
+        """Carry out each host's actions; see :meth:`runbook.plan.transport.Hosts.act`."""
         return self.hosts.act(actions, key, recorder)
 
     def wait_idle_and_claim(self, hosts: Sequence[str], wait: float) -> dict[str, Result]:
         """Wait until the hosts are idle, and claim them.
 
-        See :meth:`runbook.model.transport.Hosts.wait_idle_and_claim`.
+        See :meth:`runbook.plan.transport.Hosts.wait_idle_and_claim`.
         """
         return self.hosts.wait_idle_and_claim(hosts, wait)
 
     def write_copies(self, copies: Mapping[str, Sequence[FileChunk]]) -> dict[str, Result]:
         """Write pieces of files into each host's run directory.
 
-        See :meth:`runbook.model.transport.RunHosts.write_copies`.
+        See :meth:`runbook.plan.transport.RunHosts.write_copies`.
         """
         return self.hosts.write_copies(copies)
 
     def fetch(self, hosts: Sequence[str], name: str) -> dict[str, bytes | None]:
-        """Read a file from each host's run directory; see :meth:`runbook.model.transport.RunHosts.fetch`."""
+        """Read a file from each host's run directory; see :meth:`runbook.plan.transport.RunHosts.fetch`."""
         return self.hosts.fetch(hosts, name)
 
     def close(self) -> None:

@@ -70,8 +70,8 @@ def for_programs(report: dict[str, Any]) -> dict[str, Any]:
 def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = None) -> dict[str, Any]:
     """Return what every form of the report shows.
 
-    ``lost`` is a :class:`runbook.view.report.data_loss.RunLoss`. ``lost_objects`` is a function, because the list may
-    be long, and the status page does not need it.
+    ``lost`` is a :class:`runbook.operate.view.report.data_loss.RunLoss`. ``lost_objects`` is a function, because the
+    list may be long, and the status page does not need it.
     """
     work = read_activity(lines)
     procedure = procedure_of_run(history.header)

@@ -105,13 +105,13 @@ class Content:
     unfinished_jobs: tuple[str, ...] = ()
     """The keys of the Jobs that have not ended, or that are encrypted."""
     inventory: tuple[str, ...] = field(default=(), compare=False, repr=False)
-    """The keys of all live objects; see :mod:`runbook.etcd_files.format.inventory`."""
+    """The keys of all live objects; see :mod:`runbook.snapshots.etcd_files.format.inventory`."""
     deleted: tuple[str, ...] = field(default=(), compare=False, repr=False)
     """Likewise, the keys whose deletion is not yet compacted."""
     compacting: int = field(default=0, compare=False)
     """The revision of the last compaction that has begun."""
     kept: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
-    """A few values by key; see :mod:`runbook.etcd_files.format.tally`."""
+    """A few values by key; see :mod:`runbook.snapshots.etcd_files.format.tally`."""
     controllers: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The GitOps controllers and autoscalers that have replicas: the name of the tool, by NAMESPACE/NAME."""
     authorities: tuple[str, ...] = field(default=(), repr=False)

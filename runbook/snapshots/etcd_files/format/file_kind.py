@@ -39,7 +39,7 @@ LOOK_SCRIPT = load(__file__, "identify_file", "file_kind.LOOK")
 class FileKind:
     """The kind of a file that is not a snapshot.
 
-    ``reason`` is as in :class:`~runbook.etcd_files.format.integrity.SnapshotDamaged`.
+    ``reason`` is as in :class:`~runbook.snapshots.etcd_files.format.integrity.SnapshotDamaged`.
     """
 
     reason: str

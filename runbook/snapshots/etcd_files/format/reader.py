@@ -62,10 +62,10 @@ def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Conte
 
 def _run_process(order: Mapping[str, Any]) -> str:
     """Return the output of a reading process, or raise the error that its exit code means. It has ended by then."""
-    root = str(Path(__file__).resolve().parents[3])
+    root = str(Path(__file__).resolve().parents[4])
     paths = os.pathsep.join(path for path in (root, os.environ.get("PYTHONPATH", "")) if path)
     with subprocess.Popen(
-        [sys.executable, "-P", "-m", "runbook.etcd_files.format.reading_process"],
+        [sys.executable, "-P", "-m", "runbook.snapshots.etcd_files.format.reading_process"],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,

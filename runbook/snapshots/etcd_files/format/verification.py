@@ -6,7 +6,7 @@
 - A finished compaction leaves at most one entry of a key.
 
 Source: etcd's ``mvcc/kvstore_txn.go`` and ``kvstore_compaction.go``. A changed bit inside a value breaks none of these
-rules: only another member's database, or the log, can show it (``runbook.members.recovery.comparison``).
+rules: only another member's database, or the log, can show it (``runbook.snapshots.members.recovery.comparison``).
 """
 
 from __future__ import annotations

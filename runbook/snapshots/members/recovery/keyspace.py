@@ -1,7 +1,7 @@
 """Apply log entries to a database as etcd does, and keep every revision. The database is only read.
 
 Sources: etcd's server/etcdserver/apply.go (since 3.6: apply/, txn/), mvcc/kvstore_txn.go and lease/lessor.go.
-``tests/unit/members/recovery`` compares the result with real servers, by revision and hash.
+``tests/unit/snapshots/members/recovery`` compares the result with real servers, by revision and hash.
 """
 
 from __future__ import annotations

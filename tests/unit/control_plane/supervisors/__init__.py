@@ -1,1 +1,1 @@
-"""Tests of runbook.supervisors."""
+"""Tests of runbook.control_plane.supervisors."""

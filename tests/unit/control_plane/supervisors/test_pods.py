@@ -19,7 +19,7 @@ from tests.support.golden import golden
 
 PLAN = plan()
 NODE = Target(PLAN, RUN_INPUTS, PLAN.nodes[0])
-PODS = (Path(__file__).parents[2] / "support/samples/crictl-pods.json").read_text()
+PODS = (Path(__file__).parents[3] / "support/samples/crictl-pods.json").read_text()
 
 
 def said(probe: Probe, result: Result) -> str:

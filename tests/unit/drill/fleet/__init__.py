@@ -1,1 +1,1 @@
-"""Tests of runbook.fleet."""
+"""Tests of runbook.drill.fleet."""

@@ -1,1 +1,1 @@
-"""Tests of ``runbook.runs``."""
+"""Tests of ``runbook.engine.runs``."""

@@ -41,7 +41,7 @@ def test_the_same_steps_are_continued_without_a_word_also_by_another_user_with_o
 def test_other_steps_are_said_and_both_builds_are_journalled(responder):
     header = all_runs()[0].read_lines()[0]
     responder.patch.setattr(scripts, "SWAP", f"{scripts.SWAP}\n")
-    responder.patch.setattr("runbook.runs.program_source.origin", lambda: {"commit": "ab" * 20})
+    responder.patch.setattr("runbook.engine.runs.program_source.origin", lambda: {"commit": "ab" * 20})
     resumed = responder.runbook("resume")
     (line,) = (line for line in all_runs()[0].read_lines() if line["event"] == "build")
     assert line["previewed"] == {key: header[key] for key in ("version", "installed", "steps_digest")}

@@ -163,7 +163,7 @@ def test_a_closed_journal_takes_no_line(tmp_path: Path) -> None:
 WRITER = """
 import signal, sys, threading
 from pathlib import Path
-from runbook.runs.journal import Journal
+from runbook.engine.runs.journal import Journal
 
 book = Journal(Path(sys.argv[1]))
 

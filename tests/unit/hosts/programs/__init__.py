@@ -1,1 +1,1 @@
-"""Tests of ``runbook.cluster``."""
+"""Tests of ``runbook.hosts.programs``."""

@@ -22,7 +22,7 @@ from tests.support.examples import examples
 from tests.support.golden import golden
 from tests.support.healthy_cluster import certificate
 
-SAMPLES = Path(__file__).parents[2] / "support/samples"
+SAMPLES = Path(__file__).parents[3] / "support/samples"
 ETCD = ("3.5.16", "3.6.5")
 
 

@@ -1,1 +1,1 @@
-"""Tests of ``runbook.guidance``."""
+"""Tests of ``runbook.operate.advice``."""

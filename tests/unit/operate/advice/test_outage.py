@@ -132,7 +132,7 @@ def test_an_outage_lasts_no_negative_time_where_the_clock_was_set_back(monkeypat
             return datetime.fromisoformat(lines[0]["at"]) - timedelta(hours=1)
 
     lines = make_journal(*OUTAGE)
-    everywhere(monkeypatch, "runbook.runs.run_history.datetime", SetBack)
+    everywhere(monkeypatch, "runbook.engine.runs.run_history.datetime", SetBack)
     history = replay(lines)
     assert history.in_outage
     assert history.outage_seconds() >= 0

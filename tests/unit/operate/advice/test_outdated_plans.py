@@ -14,7 +14,7 @@ from runbook.plan.file import load as planfile
 from runbook.plan.run_status import RunStatus
 from tests.support import repair_plans
 
-EXAMPLES = Path(__file__).parents[3] / "plans"
+EXAMPLES = Path(__file__).parents[4] / "plans"
 
 
 @pytest.fixture(autouse=True)

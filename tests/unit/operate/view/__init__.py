@@ -1,1 +1,1 @@
-"""Tests of ``runbook.view``."""
+"""Tests of ``runbook.operate.view``."""

@@ -195,7 +195,7 @@ def test_the_live_view_fits_the_terminal(size: tuple[int, int]) -> None:
 def test_a_view_that_fails_stops_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     live, _, out = open_view(plan(1))
     live.start(RunStart(plan(1), PROCEDURE, RUN))
-    everywhere(monkeypatch, "runbook.view.progress.table.build_table", lambda *_: 1 / 0)
+    everywhere(monkeypatch, "runbook.operate.view.progress.table.build_table", lambda *_: 1 / 0)
     live({"event": "step"})
     live.stop(None, replay([]))
     assert "(ZeroDivisionError)" in out.getvalue()

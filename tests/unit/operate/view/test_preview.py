@@ -258,7 +258,7 @@ def test_two_renderings_are_the_same_in_other_processes_too() -> None:
     here = render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
     assert here == render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
     program = (
-        "from tests.unit.view.test_preview import *\n"
+        "from tests.unit.operate.view.test_preview import *\n"
         "print(render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE)), end='')"
     )
     for seed in ("1", "2"):
@@ -268,7 +268,7 @@ def test_two_renderings_are_the_same_in_other_processes_too() -> None:
                 **os.environ,
                 "PYTHONHASHSEED": seed,
                 "PYTHONIOENCODING": "utf-8",
-                "PYTHONPATH": str(Path(__file__).parents[3]),
+                "PYTHONPATH": str(Path(__file__).parents[4]),
             },
             capture_output=True,
             check=True,
@@ -393,8 +393,8 @@ def test_a_long_text_without_a_name_is_numbered() -> None:
 def test_importing_the_views_is_cheap() -> None:
     heavy = ("rich", "fabric", "structlog", "transitions", "jsonschema", "jinja2")
     program = (
-        "import sys, runbook.view.preview.document, runbook.view.report.document, runbook.view.report.html, "
-        "runbook.view.status, runbook.view.progress.listener, runbook.base.debug_log\n"
+        "import sys, runbook.operate.view.preview.document, runbook.operate.view.report.document, runbook.operate.view.report.html, "
+        "runbook.operate.view.status, runbook.operate.view.progress.listener, runbook.base.debug_log\n"
         f"found = [m for m in {heavy!r} if m in sys.modules]\nassert not found, found"
     )
     subprocess.run([sys.executable, "-c", program], check=True)

@@ -104,7 +104,7 @@ def test_the_checks_ask_only_those_that_take_part(responder: FakeDriver) -> None
         asked.extend(t.name for t in there)
         return [Finding("Swap", h, Severity.OK, "off", "") for h in asked]
 
-    everywhere(responder.patch, "runbook.checks.runner.inspect", inspect)
+    everywhere(responder.patch, "runbook.restore.checks.runner.inspect", inspect)
     lines = responder.runbook("preview", str(responder.plan_path), "--check", "--without", "m3").stdout.splitlines()
     assert asked == ["m1", "m2"]
     assert next_steps("\n".join(lines)) == [f"runbook run {responder.quoted} --without m3"]

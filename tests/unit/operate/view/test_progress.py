@@ -464,7 +464,9 @@ def test_marks_follow_the_journal() -> None:
 
 def test_the_first_checks_wait_for_a_snapshot_that_comes_over(monkeypatch: pytest.MonkeyPatch) -> None:
     everywhere(
-        monkeypatch, "runbook.stores.copying.progress.describe_current", lambda: "the snapshot on m1: 120 of 500 MiB"
+        monkeypatch,
+        "runbook.snapshots.stores.copying.progress.describe_current",
+        lambda: "the snapshot on m1: 120 of 500 MiB",
     )
     out = io.StringIO()
     view = plain_lines.PlainView(out, patience=15)
@@ -476,7 +478,7 @@ def test_the_first_checks_wait_for_a_snapshot_that_comes_over(monkeypatch: pytes
         assert re.search(r"\[ 1/15\] … 20 s, the snapshot on m1: 120 of 500 MiB\n", out.getvalue())
         view(step("DONE", step=PROCEDURE.steps[0].id(), at=began.isoformat()))
         view(step("ACTING", at=began.isoformat()))
-        everywhere(monkeypatch, "runbook.stores.copying.progress.describe_current", lambda: "")
+        everywhere(monkeypatch, "runbook.snapshots.stores.copying.progress.describe_current", lambda: "")
         view.tick(began + timedelta(seconds=60))
         assert out.getvalue().count("the snapshot on m1") == 1, "the copy has ended"
     finally:

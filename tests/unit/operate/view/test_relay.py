@@ -315,7 +315,7 @@ def test_a_named_pipe_is_refused_as_the_debug_log(tmp_path: Path) -> None:
 
 PROGRAM = """
 import sys, time, threading, signal
-from runbook.base import process as streams; from runbook.view.progress import waiting
+from runbook.base import process as streams; from runbook.operate.view.progress import waiting
 streams.prepare_streams()
 how = sys.argv[1]
 if how != "patient":

@@ -94,7 +94,7 @@ PROGRAM = """
 import os, sys, time
 os.open(os.ttyname(0), os.O_RDWR)  # makes it this session's terminal
 from runbook.base import process
-from runbook.view.progress.keys import KeyReader
+from runbook.operate.view.progress.keys import KeyReader
 keys = KeyReader(lambda key: print(f"<{key}>", flush=True))
 print("reads", keys.start(), flush=True)
 while not os.path.exists(sys.argv[1]):

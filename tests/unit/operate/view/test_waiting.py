@@ -26,7 +26,7 @@ from tests.support.waits import set_waits
 def quick(monkeypatch: pytest.MonkeyPatch) -> pytest.MonkeyPatch:
     """Time runs faster; a snapshot is under way."""
     set_waits(monkeypatch, first_notice=0.05, next_notice=0.2, redrawn_notice=0.02)
-    everywhere(monkeypatch, "runbook.stores.copying.progress.describe_current", lambda: LINE)
+    everywhere(monkeypatch, "runbook.snapshots.stores.copying.progress.describe_current", lambda: LINE)
     return monkeypatch
 
 
@@ -66,7 +66,7 @@ def test_no_notice_is_shown_for_a_short_wait_or_without_progress_to_report(quick
     assert said(io.StringIO(), 0) == ""
     set_waits(quick, first_notice=0.01)
     looks = threading.Semaphore(0)
-    everywhere(quick, "runbook.stores.copying.progress.describe_current", lambda: looks.release() or "")
+    everywhere(quick, "runbook.snapshots.stores.copying.progress.describe_current", lambda: looks.release() or "")
     with waiting.printing_notices(stream := io.StringIO()):
         assert all(looks.acquire(timeout=60) for _ in range(2))
     assert stream.getvalue() == ""
@@ -95,14 +95,14 @@ def test_a_checked_preview_prints_its_progress_only_on_standard_error(
     quick: pytest.MonkeyPatch, tmp_path: Path, output: str
 ) -> None:
     responder, looks = FakeDriver(tmp_path, quick), threading.Semaphore(0)
-    everywhere(quick, "runbook.stores.copying.progress.describe_current", lambda: looks.release() or LINE)
+    everywhere(quick, "runbook.snapshots.stores.copying.progress.describe_current", lambda: looks.release() or LINE)
 
     def slowly(*_: object, tell: Callable[[str], None]) -> list[Finding]:
         tell("asking m1: all else")
         assert all(looks.acquire(timeout=60) for _ in range(2))  # the second look comes after the line
         return []
 
-    everywhere(quick, "runbook.checks.runner.inspect", slowly)
+    everywhere(quick, "runbook.restore.checks.runner.inspect", slowly)
     typed = responder.runbook("preview", str(responder.plan_path), "--check", "--output", output)
     assert LINE in typed.stderr.splitlines()
     assert "asking" not in typed.stderr, "a stage is shown only while nothing else is"
@@ -111,7 +111,7 @@ def test_a_checked_preview_prints_its_progress_only_on_standard_error(
 
 
 def test_a_wait_is_named_in_a_pipe_while_it_lasts(quick: pytest.MonkeyPatch) -> None:
-    everywhere(quick, "runbook.stores.copying.progress.describe_current", lambda: "")
+    everywhere(quick, "runbook.snapshots.stores.copying.progress.describe_current", lambda: "")
     reading, writing = os.pipe()
     with open(reading) as pipe, open(writing, "w") as stream, waiting.showing_activity(stream, "waiting for m2"):
         assert re.fullmatch(r"waiting for m2, \d+ s\n", pipe.readline())

@@ -1,1 +1,1 @@
-"""Tests of ``runbook.planfile``."""
+"""Tests of ``runbook.plan.file``."""

@@ -19,7 +19,7 @@ from tests.support.valid_plan_text import GOOD
 from tests.support.zones import BERLIN, time_zone
 
 FILE = Path("p.yaml")
-PLANS = sorted((Path(__file__).parents[3] / "plans").glob("*.yaml"))
+PLANS = sorted((Path(__file__).parents[4] / "plans").glob("*.yaml"))
 DRILL = "apiVersion: runbook/v1\nkind: EtcdDrill\nmetadata: {name: a}\nspec:\n  store: {url: 's3://bucket'}\n"
 
 

@@ -18,7 +18,7 @@ from runbook.plan.plan import Plan, StoreLocation, Timeouts, Tools
 from runbook.plan.retention import RetentionCounts
 from tests.support.golden import golden
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[4]
 KEY = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
 MINIMAL = f"""\
 apiVersion: runbook/v1

@@ -433,7 +433,7 @@ def test_warnings(change: dict[str, Any], path: str) -> None:
 def test_validating_is_cheap() -> None:
     """No module of the heavy ones; and well under the 0.4 s of CPU that the whole command may take."""
     code = (
-        "import resource, sys; from pathlib import Path; from runbook.planfile.load import validate\n"
+        "import resource, sys; from pathlib import Path; from runbook.plan.file.load import validate\n"
         "assert not validate(Path(sys.argv[1]))\n"
         "used = resource.getrusage(resource.RUSAGE_SELF)\n"
         "heavy = {'fabric', 'paramiko', 'structlog', 'rich', 'asyncio', 'transitions'} & set(sys.modules)\n"

@@ -1,1 +1,1 @@
-"""Tests of ``runbook.checks``."""
+"""Tests of ``runbook.control_plane.checks``."""

@@ -122,7 +122,7 @@ def test_every_check_has_a_case_of_its_worst_severity() -> None:
 
 
 def test_the_example_in_the_recipe(tmp_path: Path) -> None:
-    text = (Path(__file__).parents[3] / "docs/dev/recipes.md").read_text()
+    text = (Path(__file__).parents[4] / "docs/dev/recipes.md").read_text()
     path = tmp_path / "kubelet-active" / "example.yaml"
     path.parent.mkdir()
     path.write_text(text.partition("# Add a check")[2].partition("```yaml\n")[2].partition("```")[0])

@@ -1,7 +1,7 @@
 """Every operation has every guard, or ``empty_cells.yaml`` says why not.
 
 A cell is filled if the operation lists the check before its changes, and the check looks at something for one of the
-operation's plans. ``python -m tests.unit.checks.test_guard_table`` prints the table.
+operation's plans. ``python -m tests.unit.restore.checks.test_guard_table`` prints the table.
 """
 
 from __future__ import annotations

@@ -101,7 +101,7 @@ def cause(responder: FakeDriver, fault: Fault, *groups: str) -> None:
     def inspect_with_fault(checks: CheckList, plan: Plan, inputs: RunInputs, *_, **__) -> list[Finding]:
         return fault(plan, inputs) if checks.name in (groups or ("preflight",)) else []
 
-    everywhere(responder.patch, "runbook.checks.runner.inspect", inspect_with_fault)
+    everywhere(responder.patch, "runbook.restore.checks.runner.inspect", inspect_with_fault)
 
 
 def fill_disk(responder: FakeDriver, *groups: str) -> None:

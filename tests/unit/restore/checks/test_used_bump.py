@@ -34,7 +34,7 @@ BILLION = 10**9
 SNAPSHOT = read_local_revision(PLAN.snapshot.path)
 OUR_PEER, FOREIGN_PEER = PLAN.members[0].peer_urls[0], "https://192.0.2.1:2380"
 WITHOUT_BUMP = replace(PLAN, cluster=Cluster(bump_may_grow=True))
-STORED = Path(__file__).parents[2] / "integration/compat/stored"
+STORED = Path(__file__).parents[3] / "integration/compat/stored"
 
 
 @pytest.fixture(autouse=True)

@@ -1,1 +1,1 @@
-"""Tests of ``runbook.etcd_files``."""
+"""Tests of ``runbook.snapshots.etcd_files``."""

@@ -37,7 +37,7 @@ from tests.support.snapshot_file import (
     varint,
 )
 
-SAMPLE = Path(__file__).parents[2] / "support/samples/etcd-3.5.16-kubernetes.db"
+SAMPLE = Path(__file__).parents[3] / "support/samples/etcd-3.5.16-kubernetes.db"
 
 
 def count_live_keys(data: bytes, wanted: frozenset[bytes] = frozenset(), most: int = 600_000) -> tally.Tally:
@@ -327,7 +327,7 @@ def test_the_reading_process_ends_if_its_parent_is_gone(tmp_path: Path) -> None:
     path.write_bytes(snapshot(keyspace([(i, b"/registry/pods/a/%d" % i, b"v") for i in range(2, 8_000)], fan=40)))
     for parent, code in ((1, 1), (os.getpid(), 0)):
         asked = json.dumps({"path": str(path), "wanted": [], "parent": parent})
-        argv = [sys.executable, "-m", "runbook.etcd_files.format.reading_process"]
+        argv = [sys.executable, "-m", "runbook.snapshots.etcd_files.format.reading_process"]
         done = subprocess.run(argv, input=asked, capture_output=True, text=True, check=False)
         assert done.returncode == code
         assert bool(done.stdout) == (code == 0)

@@ -1,1 +1,1 @@
-"""Tests of ``runbook.members``."""
+"""Tests of ``runbook.snapshots.members``."""

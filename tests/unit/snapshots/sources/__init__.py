@@ -1,1 +1,1 @@
-"""Tests of ``runbook.sources``."""
+"""Tests of ``runbook.snapshots.sources``."""

@@ -197,7 +197,7 @@ def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
 
 
 def test_a_plan_with_numbers_of_5000_digits_is_refused(tmp_path: Path) -> None:
-    good = (Path(__file__).parents[3] / "plans/ha.yaml").read_text()
+    good = (Path(__file__).parents[4] / "plans/ha.yaml").read_text()
     file = tmp_path / "p.yaml"
 
     def list_errors(text: str) -> list[Any]:
@@ -361,7 +361,7 @@ def test_any_text_of_a_host_is_read_or_refused(text: str) -> None:
     ],
 )
 def test_a_snapshot_with_an_impossible_file_name_is_refused(name: str, tmp_path: Path) -> None:
-    text = (Path(__file__).parents[3] / "plans/ha.yaml").read_text()
+    text = (Path(__file__).parents[4] / "plans/ha.yaml").read_text()
     file = tmp_path / "p.yaml"
     file.write_text(re.sub(r"(\n    from: )[^\n]*", rf"\1{name}", text))
     assert name in file.read_text()

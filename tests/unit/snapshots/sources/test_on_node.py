@@ -28,7 +28,7 @@ from runbook.snapshots.sources.opening.on_node import HostSnapshot, begin_fetch
 from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import keyspace, snapshot
 
-SAMPLE = Path(__file__).parents[2] / "support/samples/etcd-3.5.16-kubernetes.db"
+SAMPLE = Path(__file__).parents[3] / "support/samples/etcd-3.5.16-kubernetes.db"
 WANTED = ("/registry/secrets/default/known", "/registry/secrets/default/none")
 ADDRESS = Address("m2", "127.0.0.1", port=1, connect_timeout=1.0)
 

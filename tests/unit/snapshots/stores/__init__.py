@@ -1,1 +1,1 @@
-"""Tests of ``runbook.stores``."""
+"""Tests of ``runbook.snapshots.stores``."""

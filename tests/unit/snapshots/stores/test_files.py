@@ -124,7 +124,7 @@ def test_reading_a_small_file_fails_above_its_size_limit(store: LocalStore) -> N
 WRITER = """
 import sys, time
 from pathlib import Path
-from runbook.stores.files import LocalStore
+from runbook.snapshots.stores.files import LocalStore
 def slow():
     yield b"x" * 100_000
     print("begun", flush=True)
@@ -186,7 +186,7 @@ def test_a_trial_finds_out_what_a_writer_would(
 def test_a_trial_write_reports_a_read_only_or_full_disk(tmp_path: Path, options: str) -> None:
     """As root, who may do everything but this."""
     mounted = 'mount -t tmpfs -o "$1" none "$2" && exec "$3" -c "$4" "$2"'
-    program = "import os, sys; from pathlib import Path; from runbook.stores.files import LocalStore\n"
+    program = "import os, sys; from pathlib import Path; from runbook.snapshots.stores.files import LocalStore\n"
     program += "try: LocalStore(Path(sys.argv[1])).require_writable()\n"
     program += "except Exception as e: print(e, os.listdir(sys.argv[1]))"
     argv = ["unshare", "-m", "sh", "-c", mounted, "sh", options, str(tmp_path), sys.executable, program]

@@ -275,7 +275,7 @@ def test_a_web_identity_needs_no_configuration_file(mock, monkeypatch, tmp_path)
 
 
 def test_keys_in_the_environment_need_no_botocore(mock, monkeypatch):
-    monkeypatch.delattr("runbook.stores.providers.aws_profile.Session")  # using it now fails
+    monkeypatch.delattr("runbook.snapshots.stores.providers.aws_profile.Session")  # using it now fails
     assert mock.open().entries() == []
 
 

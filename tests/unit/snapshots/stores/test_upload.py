@@ -329,6 +329,6 @@ def test_no_age_is_told_where_there_is_no_snapshot(tmp_path: Path) -> None:
 
 
 def test_every_metric_is_documented() -> None:
-    text = (Path(__file__).parents[3] / "docs/drills.md").read_text()
+    text = (Path(__file__).parents[4] / "docs/drills.md").read_text()
     for name in metrics.HELP_TEXTS:
         assert f"`runbook_snapshot_{name}`" in text or f"`…_{name}`" in text, name

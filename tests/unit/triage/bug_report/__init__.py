@@ -1,1 +1,1 @@
-"""Tests of ``runbook.diagnose``."""
+"""Tests of ``runbook.triage.bug_report``."""

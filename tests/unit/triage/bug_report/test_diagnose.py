@@ -80,7 +80,9 @@ def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
 
 def answering(responder: FakeDriver, answer: Answering) -> Hosts:
     hosts = Hosts(answer)
-    responder.patch.setattr("runbook.diagnose.collect.host_connector", lambda plan, claim: lambda inputs: hosts)
+    responder.patch.setattr(
+        "runbook.triage.bug_report.collect.host_connector", lambda plan, claim: lambda inputs: hosts
+    )
     return hosts
 
 
@@ -334,7 +336,7 @@ def test_a_lab_that_is_down_is_treated_like_unreachable_hosts(responder: FakeDri
     def down(*_: object) -> None:
         raise UsageError("a lab that is not up", reference="internal-error")
 
-    responder.patch.setattr("runbook.diagnose.collect.host_connector", down)
+    responder.patch.setattr("runbook.triage.bug_report.collect.host_connector", down)
     files, _, out = diagnosed(responder, run.id)
     assert "a lab that is not up" in out
     assert files["run/report.md"]

@@ -1,1 +1,1 @@
-"""Tests of ``runbook.discovery``."""
+"""Tests of ``runbook.triage.plan_writing``."""

@@ -50,8 +50,10 @@ def test_new_machines_are_mentioned_only_if_all_are_silent(result, reference):
 def test_an_unknown_key_leads_to_the_command_as_it_was_typed(typed, tmp_path, monkeypatch):
     unknown = 2 * [unanswered_result(HostFailure("no entry", HostFailureCause.KEY_UNKNOWN))]
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("runbook.discovery.init.connect", lambda *_: io.StringIO())
-    monkeypatch.setattr("runbook.discovery.surveying.survey", lambda _, places: (first(places[0], unknown[0]),))
+    monkeypatch.setattr("runbook.triage.plan_writing.init.connect", lambda *_: io.StringIO())
+    monkeypatch.setattr(
+        "runbook.triage.plan_writing.surveying.survey", lambda _, places: (first(places[0], unknown[0]),)
+    )
     typed += " --host cp1 --output json"
     error = json.loads(invoke(*shlex.split(typed)).stdout)
     assert (error["reference"], error["next"][0]) == ("host-key-unknown", f"runbook {typed}")

@@ -491,7 +491,7 @@ def test_a_plan_that_differs_from_the_answers_is_not_written(
     responder: DiscoveryDriver, monkeypatch: pytest.MonkeyPatch, change: tuple[str, str]
 ) -> None:
     """The names alone do not make a node: another host or URL would restore another machine."""
-    monkeypatch.setattr("runbook.discovery.init.render", lambda *given: render(*given).replace(*change))
+    monkeypatch.setattr("runbook.triage.plan_writing.init.render", lambda *given: render(*given).replace(*change))
     done = responder.init(*ALL, "-o", "plan.yaml", code=1)
     assert "Reference:     internal-error" in done.stderr
     assert not responder.out.exists()
@@ -668,9 +668,9 @@ def test_a_wait_for_the_hosts_is_not_silent(responder: DiscoveryDriver, monkeypa
         return ""
 
     is_telling = threading.Event()
-    monkeypatch.setattr("runbook.view.progress.waiting.WAITS", replace(WAITS, first_notice=0.0))
-    monkeypatch.setattr("runbook.stores.copying.progress.describe_current", describe_no_progress)
-    monkeypatch.setattr("runbook.discovery.init.connect", connect_after_a_notice)
+    monkeypatch.setattr("runbook.operate.view.progress.waiting.WAITS", replace(WAITS, first_notice=0.0))
+    monkeypatch.setattr("runbook.snapshots.stores.copying.progress.describe_current", describe_no_progress)
+    monkeypatch.setattr("runbook.triage.plan_writing.init.connect", connect_after_a_notice)
     done = responder.init(*ALL, "--snapshot", "etcd.db")
     assert re.search(r", \d+ s\n", done.stderr)
     assert planfile.read(done.stdout.encode(), Path("plan.yaml"))

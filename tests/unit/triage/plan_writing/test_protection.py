@@ -24,7 +24,7 @@ def responder(tmp_path, monkeypatch):
     variables = {"ENDPOINT_URL": ENDPOINT, "REGION": "eu", "ACCESS_KEY_ID": "dummy", "SECRET_ACCESS_KEY": "hunter2"}
     for name, value in variables.items():
         monkeypatch.setenv(f"AWS_{name}", value)
-    monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
+    monkeypatch.setattr("runbook.triage.plan_writing.protection._COLLECTORS", ())
     return DiscoveryDriver(tmp_path, monkeypatch)
 
 
@@ -149,7 +149,7 @@ def test_the_cronjob_gets_no_key_that_decrypts_and_says_how_to_store_a_bundle(re
 
 
 def test_a_restore_plan_records_the_endpoint_too(responder, monkeypatch):
-    monkeypatch.setattr("runbook.discovery.stored_snapshot.look_up", lambda url, **_: SnapshotCandidate(url))
+    monkeypatch.setattr("runbook.triage.plan_writing.stored_snapshot.look_up", lambda url, **_: SnapshotCandidate(url))
     text = responder.init(*ALL, "--snapshot", "s3://backups/prod?latest=verified").stdout
     plan, _ = planfile.read(text.encode(), Path("p"))
     assert plan.snapshot.store == StoreLocation("s3://backups/prod", ENDPOINT, "eu")

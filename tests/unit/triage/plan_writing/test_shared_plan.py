@@ -15,7 +15,7 @@ ENDPOINT = "http://127.0.0.1:9"
 
 @pytest.fixture
 def responder(tmp_path, monkeypatch):
-    monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
+    monkeypatch.setattr("runbook.triage.plan_writing.protection._COLLECTORS", ())
     return DiscoveryDriver(tmp_path, monkeypatch)
 
 

@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture
 def responder(tmp_path, monkeypatch):
-    monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
+    monkeypatch.setattr("runbook.triage.plan_writing.protection._COLLECTORS", ())
     monkeypatch.setattr(installed_units, "SYSTEM_UNIT_DIRECTORY", tmp_path / "system")
     installed_units.SYSTEM_UNIT_DIRECTORY.mkdir()
     return DiscoveryDriver(tmp_path, monkeypatch)

@@ -1,4 +1,4 @@
-"""The shell scripts for static pods. They follow the rules in ``runbook.procedures.etcd.scripts``."""
+"""The shell scripts for static pods. They follow the rules in ``runbook.restore.scripts``."""
 
 from __future__ import annotations
 

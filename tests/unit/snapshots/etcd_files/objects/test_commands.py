@@ -35,7 +35,7 @@ from tests.support.snapshot_file import keyspace, opened, snapshot, text
 from tests.support.store import FilledStore
 
 DB, PASSWORD, KEY = "secrets/shop/db", "hunter2-hunter2", bytes(range(32))
-PLANS = Path(__file__).parents[4] / "plans"
+PLANS = Path(__file__).parents[5] / "plans"
 
 
 def encode_protobuf(kind: bytes, body: bytes) -> bytes:

@@ -153,7 +153,7 @@ def test_a_comparison_with_the_revision_of_another_key_counts_as_failed(disk):
 
 
 def test_the_listing_is_whole_although_the_notes_are_not(disk, monkeypatch):
-    monkeypatch.setattr("runbook.members.salvage.notes._MAX_LISTED", 3)
+    monkeypatch.setattr("runbook.snapshots.members.salvage.notes._MAX_LISTED", 3)
     values = [b"value %d" % number for number in range(10)]
     for number, value in enumerate(values):
         disk.put(f"pods/n/{number}", value)
