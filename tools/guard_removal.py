@@ -26,7 +26,7 @@ OF_THE_DECISION = ("guards", "decision", "fencing", "repairs", "unexamined", "ad
 OF_THE_ELECTION = ("election", "emptiness", "election_guards", "newer_database")
 TESTS = (
     *(f"tests/unit/triage/test_{name}.py" for name in OF_THE_DECISION),
-    *(f"tests/unit/members/recovery/test_{name}.py" for name in OF_THE_ELECTION),
+    *(f"tests/unit/snapshots/members/recovery/test_{name}.py" for name in OF_THE_ELECTION),
 )
 
 

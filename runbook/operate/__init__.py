@@ -1,1 +1,1 @@
-"""Run, resume, roll back, finish and adopt, for any plan."""
+"""Preview, run, resume, roll back, finish and adopt any plan."""

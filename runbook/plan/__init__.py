@@ -1,1 +1,1 @@
-"""Plans, steps, and other data that all packages share. No I/O."""
+"""What a plan is, with the steps, checks and findings that it leads to. Only ``file`` does I/O."""

@@ -18,7 +18,7 @@ from runbook.base.text import duration, utc
 from runbook.plan.plan import ChoiceWarning, StoreLocation
 from runbook.plan.times import parse_time
 
-_SCHEMES_DIRECTORY = Path(__file__).parents[1] / "stores" / "schemes"
+_SCHEMES_DIRECTORY = Path(__file__).parents[1] / "snapshots/stores/schemes"
 SCHEMES = tuple(sorted(path.stem for path in _SCHEMES_DIRECTORY.glob("[a-z]*.py")))
 """Schemes of store URLs. Each is a module in that folder."""
 OBJECT_STORE_SCHEMES = tuple(scheme for scheme in SCHEMES if scheme not in ("file", "host"))

@@ -1,1 +1,5 @@
-"""The procedures of a restore and of the repairs: lists of steps and checks, as pure data."""
+"""The steps and checks of a restore, as pure data.
+
+``procedure`` puts the ``steps`` in order, and ``check_lists`` lists the ``checks``. ``fresh_hosts`` and ``moving`` have
+the steps for new machines and for new addresses.
+"""

@@ -11,7 +11,7 @@ from runbook.repair.frame import assemble_procedure
 from runbook.repair.steps.base import RepairGroup
 from runbook.restore.steps.prepare import CheckEverything
 from runbook.restore.steps.verify import VerifyCluster
-from runbook.revert import steps as undeleting
+from runbook.revert.steps import build_steps
 lazy from runbook.revert.check_lists import UNDELETE, UNDELETED
 
 
@@ -39,5 +39,5 @@ def build_procedure(entries: Sequence[Repair], nodes: Sequence[str]) -> Procedur
     """Return the procedure of these entries. Neighbours with the same verb share their steps."""
     steps: list[Step] = []
     for _, neighbours in groupby(enumerate(entries), lambda entry: type(entry[1])):
-        steps += undeleting.build_steps(RepairGroup(list(neighbours), entries, nodes))
+        steps += build_steps(RepairGroup(list(neighbours), entries, nodes))
     return assemble_procedure(CheckUndelete(), steps, VerifyUndelete())

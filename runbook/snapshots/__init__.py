@@ -1,0 +1,1 @@
+"""Read, store, compare and choose etcd's data."""

@@ -53,7 +53,10 @@ def command(*words: str | Path, gate: Gate | None = None) -> list[str]:
 
 
 def _wait_at(knock: Path) -> None:
-    from runbook.engine.runs.journal import Journal
+    try:
+        from runbook.engine.runs.journal import Journal
+    except ModuleNotFoundError:  # up to 0.10.0
+        from runbook.runs.journal import Journal
 
     append, parent = Journal.append, os.getppid()
 

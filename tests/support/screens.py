@@ -31,7 +31,7 @@ from runbook.operate.view.progress.live import LiveView
 from runbook.plan.reason import PREPARING_FAILED
 from tests.support.fake.sessions import PROCEDURE, RUN, Simulation, plan
 
-SCREENS = Path(__file__).parents[1] / "unit/view/screens"
+SCREENS = Path(__file__).parents[1] / "unit/operate/view/screens"
 SIZES = ((60, 20), (80, 24), (100, 14), (120, 40))
 """Columns and lines: a narrow window, the default, a split pane, a large window."""
 START = datetime.fromisoformat("2026-04-09T14:00:00+00:00")

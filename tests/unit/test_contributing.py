@@ -150,7 +150,7 @@ def copy(tmp_path: Path) -> Copy:
 
 
 def test_a_check_is_one_file_and_a_line_in_a_list(copy: Copy) -> None:
-    copy.add("checks/preflight/toy.py", CHECK_IMPORTS + examples("check")[0])
+    copy.add("restore/checks/preflight/toy.py", CHECK_IMPORTS + examples("check")[0])
     lists = copy.package / "restore/check_lists.py"
     text = lists.read_text().replace(
         "PREFLIGHT = ", "from runbook.restore.checks.preflight.toy import MyCheck\nPREFLIGHT = "
@@ -215,7 +215,9 @@ def add_after_stage_snapshot(copy: Copy, step: str) -> None:
 def test_a_store_is_one_file(copy: Copy) -> None:
     directory = copy.home / "there"
     directory.mkdir()
-    copy.add("stores/schemes/toy.py", STORE.replace("DIRECTORY", f"__import__('pathlib').Path({str(directory)!r})"))
+    copy.add(
+        "snapshots/stores/schemes/toy.py", STORE.replace("DIRECTORY", f"__import__('pathlib').Path({str(directory)!r})")
+    )
     assert json.loads(copy.type("snapshot", "list", "toy://bucket/prefix", "--output", "json"))["snapshots"] == []
 
 

@@ -16,7 +16,10 @@ def test_the_top_directory_of_runbook_has_no_loose_modules() -> None:
 def test_the_flow_of_a_restore_passes_at_most_six_parameters() -> None:
     for name, function in functions():
         taken = {arg.arg for arg in (*function.args.args, *function.args.kwonlyargs)} - {"self", "cls"}
-        assert len(taken) <= 6 or not name.startswith(("engine/", "operate/", "view/")), (name, function.name)
+        assert len(taken) <= 6 or not name.startswith(("engine/", "operate/", "revert/preparation/", "revert/view/")), (
+            name,
+            function.name,
+        )
 
 
 def test_a_host_of_the_lab_needs_only_the_standard_library_and_yaml() -> None:
@@ -40,16 +43,15 @@ KNOW_STATIC_PODS = (
         "restore/checks/static_pods/",
         "lab/",
         "drill/",
-        "demo/",
     ),
     # docs/dev/architecture.md says what these need them for. Add none.
     *(
         "hosts/programs/tools.py",
         "hosts/programs/find_tool.sh",
         "hosts/programs/run_tool.sh",
-        "discovery/",
+        "triage/plan_writing/",
         "control_plane/facts/discovering/",
-        "diagnose/",
+        "triage/bug_report/",
     ),
     *(
         "repair/checks/",

@@ -1,1 +1,1 @@
-"""Read-only checks, one class each, in ``preflight`` and ``verify``."""
+"""What all checks share: how they ask the hosts, and what a missing answer means."""

@@ -214,7 +214,7 @@ class EditingSupervisor(Supervisor):
 
     @abstractmethod
     def fence(self) -> list[Action]:
-        """Stop all its services, so that they stay stopped beyond the run; see ``runbook.control_plane.supervisors.fence``."""
+        """Stop all its services, so that they stay stopped beyond the run; see the package ``fence``."""
 
 
 class DataMovingSupervisor(EditingSupervisor):

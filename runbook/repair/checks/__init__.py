@@ -1,1 +1,1 @@
-"""The checks before and after a repair. Those that a restore needs too are in ``preflight`` and ``verify``."""
+"""The checks before and after a repair. Those that a restore needs too are in ``runbook.restore.checks``."""

@@ -1,1 +1,1 @@
-"""Repair single members of a kubeadm control plane, while the others serve."""
+"""The steps of the repairs, with one module for each kind of repair."""

@@ -1,1 +1,1 @@
-"""What an operation does to etcd and its data, whichever supervisor runs the services."""
+"""What the steps do to etcd and its data, whichever supervisor runs the services."""

@@ -1,1 +1,1 @@
-"""The checks before and after an undelete."""
+"""The checks before and after a revert or an undelete. ``check_lists`` in the parent package lists them."""

@@ -1,1 +1,1 @@
-"""Create deleted objects again through the API: what to create, what is in the way, and what an undo may delete."""
+"""The rules of a revert or an undelete: which objects and fields go back, what stays, and what an undo may delete."""

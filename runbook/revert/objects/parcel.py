@@ -17,7 +17,7 @@ A revert adds the following. Each object that it updates has a line for the upda
 
     revert    WORD  WAVE  JSON  APPLIED  PATH    the request
     put-back  WORD  WAVE  JSON  APPLIED  PATH    the version that it replaces
-    summary   JSON                               the counts and the hazards; see ``runbook.snapshots.comparison.summary``
+    summary   JSON                               the counts and the hazards; see ``comparison.summary``
 
 APPLIED is kubectl's last applied configuration, which `kubectl replace` would overwrite, so it is set afterwards. If
 kubectl cannot set it either, APPLIED is `inside`, and the whole object is sent to its PATH in the API.

@@ -1,1 +1,1 @@
-"""Find, save and later remove the deleted objects that an undelete creates again."""
+"""Find the objects of a revert or an undelete, save them before the run, and remove the saved copies afterwards."""

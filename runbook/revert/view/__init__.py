@@ -1,0 +1,1 @@
+"""The screens of `history`, and the changed fields of a revert."""

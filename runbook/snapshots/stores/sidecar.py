@@ -147,7 +147,7 @@ class Sidecar:
     :func:`runbook.hosts.programs.identity.find_mismatch`."""
     bundle: StoredBundle | None = None
     base: bool = False
-    """The follower took it. :func:`runbook.snapshots.stores.migrations.is_base` also knows the bases that lack this key."""
+    """The follower took it. ``migrations.is_base`` also knows the bases that lack this key."""
     log_keep: int = 0
     """Of a base: the follower's ``follow.keep`` in seconds; 0 if unknown."""
     new_cluster: bool = False

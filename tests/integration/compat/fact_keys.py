@@ -3,7 +3,10 @@
 from dataclasses import fields, is_dataclass
 from typing import get_args, get_type_hints
 
-from runbook.control_plane.facts import saved
+try:
+    from runbook.control_plane.facts import saved
+except ModuleNotFoundError:  # up to 0.10.0
+    from runbook.survey import saved
 
 
 def lines(kind, seen):

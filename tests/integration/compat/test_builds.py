@@ -14,6 +14,7 @@ NEEDED += (
     "CHANGELOG.md",
     "plans/team/.gitignore",
     "runbook/__init__.py",
+    "runbook/engine/__init__.py",
     "runbook/engine/runs/commit.txt",
     "runbook/engine/runs/__init__.py",
     "runbook/engine/runs/program_source.py",

@@ -72,7 +72,7 @@ def test_the_readers_of_a_run_import_nothing_that_drives_or_draws_one(tmp_path: 
     argv = [sys.executable, "-c", script, *startup.READERS]
     imported = set(subprocess.run(argv, env=env, capture_output=True, text=True, check=True).stdout.split())
     assert "runbook.engine.runs.replay" in imported
-    assert not imported & {"runbook.operate", "runbook.engine", "runbook.triage", "runbook.lab"}
+    assert not imported & {"runbook.operate.session", "runbook.engine.engine", "runbook.triage", "runbook.lab"}
     assert not imported & {"rich", "jinja2", "paramiko", "transitions", "cryptography.x509", "importlib.metadata"}
     assert not imported & {
         "runbook.control_plane.facts",
@@ -83,10 +83,8 @@ def test_the_readers_of_a_run_import_nothing_that_drives_or_draws_one(tmp_path: 
     }
     assert not imported & {"runbook.hosts.connection", "runbook.hosts.sudo"}
     assert not imported & {"runbook.control_plane.supervisors.static_pods", "runbook.control_plane.supervisors.systemd"}
-    assert not imported & {f"runbook.restore.actions.{other}" for other in ("repair", "fresh", "moving")}
-    assert {name for name in imported if name.startswith("runbook.control_plane.checks.")} == {
-        "runbook.control_plane.checks.waiting"
-    }
+    assert not imported & {"runbook.repair", "runbook.revert", "runbook.restore.fresh_hosts", "runbook.restore.moving"}
+    assert {name for name in imported if ".checks." in name} == {"runbook.control_plane.checks.waiting"}
 
 
 @pytest.mark.parametrize(
@@ -102,8 +100,14 @@ def test_the_readers_of_a_run_import_nothing_that_drives_or_draws_one(tmp_path: 
             {"runbook.control_plane.checks", "runbook.restore", "runbook.hosts.connection", "nacl"},
             id="fetch",
         ),
-        pytest.param("cli.triage", {"runbook.engine", "runbook.triage.plan_writing.fresh_hosts", "nacl"}, id="triage"),
-        pytest.param("stores.providers.aws_profile", {"botocore"}, id="aws"),
+        pytest.param(
+            "cli.triage", {"runbook.engine.engine", "runbook.triage.plan_writing.fresh_hosts", "nacl"}, id="triage"
+        ),
+        *(
+            pytest.param(f"cli.{verb}", {"runbook.repair", "runbook.revert"}, id=verb)
+            for verb in ("run", "resume", "rollback")
+        ),
+        pytest.param("snapshots.stores.providers.aws_profile", {"botocore"}, id="aws"),
     ],
 )
 def test_what_only_some_cases_need_is_imported_lazily(module: str, unneeded: set[str]) -> None:

@@ -128,7 +128,7 @@ def test_the_advice_names_the_program_that_began_the_run_and_no_untrusted_source
 
 @pytest.mark.slow
 def test_this_checkout_knows_its_commit(tmp_path: Path) -> None:
-    root = Path(program_source.__file__).parents[2]
+    root = Path(program_source.__file__).parents[3]
     git = ["git", "-C", str(root), "rev-parse", "HEAD"]
     head = subprocess.run(git, capture_output=True, text=True, check=False)
     assert head.returncode != 0 or program_source.origin() == {"commit": head.stdout.strip()}
@@ -190,10 +190,10 @@ def test_the_one_file_program_is_known_by_its_checksum(tmp_path: Path, monkeypat
 
 
 def test_no_advice_installs_a_package_by_name_from_an_index() -> None:
-    project = tomllib.loads((Path(program_source.__file__).parents[2] / "pyproject.toml").read_text())["project"]
+    project = tomllib.loads((Path(program_source.__file__).parents[3] / "pyproject.toml").read_text())["project"]
     assert project["name"] == program_source.DISTRIBUTION == "etcd-runbook"
     assert list(project["scripts"]) == ["runbook"]
-    for file in Path(program_source.__file__).parents[1].rglob("*.py"):
+    for file in Path(program_source.__file__).parents[2].rglob("*.py"):
         assert not re.search(r'pip3? install (?!"?\.|\{venv\}\.tar)', file.read_text().replace("pip install .", "")), (
             file
         )

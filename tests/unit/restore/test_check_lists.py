@@ -7,16 +7,14 @@ import pkgutil
 
 import pytest
 
-from runbook.control_plane import checks
+import runbook
 from runbook.operate.registry import known_checks
 from runbook.plan.check import Check
 
 
 def test_every_check_with_an_id_is_in_a_list_and_no_id_is_used_twice() -> None:
-    modules = [
-        importlib.import_module(one.name)
-        for one in pkgutil.walk_packages(checks.__path__, "runbook.control_plane.checks.")
-    ]
+    names = (one.name for one in pkgutil.walk_packages(runbook.__path__, "runbook."))
+    modules = [importlib.import_module(name) for name in names if ".checks." in name]
     values = [value for module in modules for value in vars(module).values()]
     defined = {kind for kind in values if isinstance(kind, type) and issubclass(kind, Check) and vars(kind).get("_id")}
     listed = known_checks().values()

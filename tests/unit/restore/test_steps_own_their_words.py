@@ -11,12 +11,13 @@ from runbook.plan.step import Effect
 from runbook.restore.steps.protect import with_edit_steps
 
 ROOT = Path(runbook.__file__).parent
+STEP_FILES = re.compile(r"(restore|repair)/(?!checks/)|revert/(steps|sequence)\.py")
 
 
 def test_no_step_is_named_outside_the_procedures() -> None:
     ids = {step.id() for one in sample_procedures() for step in (*one.steps, *one.rollback_steps)}
     named = re.compile(rf"\b({'|'.join(ids)})\b")
-    elsewhere = [path for path in ROOT.rglob("*.py") if "procedures" not in path.relative_to(ROOT).parts]
+    elsewhere = [path for path in ROOT.rglob("*.py") if not STEP_FILES.match(str(path.relative_to(ROOT)))]
     assert len(elsewhere) > 200
     assert not [
         f"{path.relative_to(ROOT)}: {found[0]}" for path in elsewhere if (found := named.search(path.read_text()))

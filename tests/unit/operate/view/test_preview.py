@@ -393,7 +393,8 @@ def test_a_long_text_without_a_name_is_numbered() -> None:
 def test_importing_the_views_is_cheap() -> None:
     heavy = ("rich", "fabric", "structlog", "transitions", "jsonschema", "jinja2")
     program = (
-        "import sys, runbook.operate.view.preview.document, runbook.operate.view.report.document, runbook.operate.view.report.html, "
+        "import sys, runbook.operate.view.preview.document, runbook.operate.view.report.document, "
+        "runbook.operate.view.report.html, "
         "runbook.operate.view.status, runbook.operate.view.progress.listener, runbook.base.debug_log\n"
         f"found = [m for m in {heavy!r} if m in sys.modules]\nassert not found, found"
     )

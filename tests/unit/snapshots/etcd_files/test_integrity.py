@@ -252,7 +252,8 @@ def test_memory_is_bounded(tmp_path: Path) -> None:
         file.write(BODY)
         file.truncate(300 << 20)
     code = (
-        "import re, sys; from pathlib import Path; from runbook.snapshots.etcd_files.format.integrity import inspect_file\n"
+        "import re, sys; from pathlib import Path\n"
+        "from runbook.snapshots.etcd_files.format.integrity import inspect_file\n"
         "def peak(): return int(re.search(r'VmHWM:\\s+(\\d+) kB', Path('/proc/self/status').read_text())[1])\n"
         "before = peak()\n"
         "assert inspect_file(Path(sys.argv[1]), allow_missing_trailer=True).revision == 39\n"
