@@ -4,8 +4,6 @@
 result. A write may be missing only if the disk did not have it, and a warning has said so.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import random

@@ -3,8 +3,6 @@
 Run: `python -m benchmarks.cockpit`. The hosts are fake, and the findings of their checks are given.
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path

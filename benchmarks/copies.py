@@ -3,8 +3,6 @@
 ``python -m benchmarks.copies``; ``--help`` has the options. The exit code is 1 if a goal is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import pickle
 import sys

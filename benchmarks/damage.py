@@ -4,8 +4,6 @@ Lone disks that it refuses because of one page are then salvaged. Triage judges 
 ``python -m benchmarks.damage``; ``--help`` has the options. The exit code is 1 if any case has a wrong outcome.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import pickle

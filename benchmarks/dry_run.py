@@ -5,8 +5,6 @@ each of them was changed once before it. The dry runs are measured twice: with 1
 snapshot, and with all of them changed. The goal is at most 1.1 times the release's time and memory.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """The figures of a fleet: ``python -m benchmarks.fleet report [NIGHTS…]`` and ``… drill [CLUSTERS]``."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

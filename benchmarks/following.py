@@ -3,8 +3,6 @@
 The base snapshot is not counted, and neither is etcd's own time for one status request in each round.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import tempfile

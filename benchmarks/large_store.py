@@ -3,8 +3,6 @@
 With ``--save``, which needs root, it also times `snapshot save` on a lab.
 """
 
-from __future__ import annotations
-
 import statistics
 import sys
 import tempfile

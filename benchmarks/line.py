@@ -7,8 +7,6 @@ The floor is the database with `gzip -1`: one download, and one upload for each 
 `writer` need 10 GB, `survivor` 17 GB, and `host` 24 GB.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import json

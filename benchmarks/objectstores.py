@@ -6,8 +6,6 @@ same random bytes in pieces of a mebibyte, with parts of 8 MiB of which four are
 their own, in turns.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import subprocess

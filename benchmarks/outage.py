@@ -10,8 +10,6 @@ for 30 s after they were told to stop, because the kubelets watch them. ``shares
 computed.
 """
 
-from __future__ import annotations
-
 import argparse
 import compileall
 import contextlib

@@ -7,8 +7,6 @@ restore`, an etcd started on that, and all keys, without their values, asked of 
 larger program. Both find the file in the page cache, for its hash was computed before.
 """
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -4,8 +4,6 @@ It boots the real cluster, which gives kubeadm's time, and takes it away afterwa
 control planes are turned off, and three others are built. Exits with 1 if that takes more than twice kubeadm's time.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os

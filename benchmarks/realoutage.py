@@ -7,8 +7,6 @@ one after a power cut, with both in turn; who goes first alternates. A client me
 After Ctrl-C or a failure, the figures so far are printed. Exits with 1 where a goal is missed.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import io

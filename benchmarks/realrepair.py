@@ -4,8 +4,6 @@ The cluster has to be up (`make real-up`), and this machine idle. Each time is f
 returned, and the host's API server is ready. Who goes first alternates. Exits with 1 if runbook takes longer.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import io

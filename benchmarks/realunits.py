@@ -4,8 +4,6 @@ The cluster has to be up (`make real-up`), and this machine idle. After its roun
 Kubespray's units and the same versions, which stays up. Exits with 1 if the outage is longer with units.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import io

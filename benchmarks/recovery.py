@@ -1,7 +1,5 @@
 """Measure a log of 320 MB, and a restore of 500 MB with and without ``until=``, on a lab."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

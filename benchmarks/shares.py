@@ -14,8 +14,6 @@ The engine makes one call after the other, so the calls' times add up. Of a call
   manifests moved, hashes and syncs and renames on the hosts, the journal
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -12,8 +12,6 @@ With `--over-ssh` as the last word, the file lies on a host of a lab, and both w
 Exit code 1 where ours is slower than GOAL allows, or takes more memory.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

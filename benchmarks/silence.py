@@ -1,7 +1,5 @@
 """The longest silence on a terminal before `run` asks its question: ``python -m benchmarks.silence [MIB]``."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -5,8 +5,6 @@ that does not count: the first to touch the machine's memory pays for it. The ho
 Our time includes the SHA-256 that each host computes, the fsync and the rename; `scp` has none of them.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import resource

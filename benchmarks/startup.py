@@ -4,8 +4,6 @@ Run: `python -m benchmarks.startup [ROUNDS]`. CPU seconds are the child's user a
 them: other work on the machine hardly changes them. The commands take turns, so that a slow moment hits all of them.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

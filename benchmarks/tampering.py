@@ -1,7 +1,5 @@
 """Change single bits of a statement and its signature: ``python -m benchmarks.tampering [COUNT]``."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys

@@ -8,8 +8,6 @@ FILE gets one JSON object a line: ``call`` (ask, act, settle, sleep), ``since`` 
 the seconds that its answer took. The journal tells when actions began and ended, but it has no lines for questions.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -3,8 +3,6 @@
 ``python -m benchmarks.unknown``; ``--help`` has the options. The exit code is 1 if there is such an answer.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """Measure the dry run of `member://freshest` on a lab with 500 MB, which verifies the disk of each member."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import statistics

@@ -4,8 +4,6 @@ Run: `python -m benchmarks.verifying [MB]`. Both find the file in the page cache
 of five are compared. The goal is at most 1.1 times `sha256sum`, with less than 150 MB in any process of it.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import subprocess

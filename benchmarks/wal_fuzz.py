@@ -3,8 +3,6 @@
 ``python -m benchmarks.wal_fuzz [FILES]``.
 """
 
-from __future__ import annotations
-
 import random
 import resource
 import sys

@@ -1,7 +1,5 @@
 """What all tests need of the process that they run in."""
 
-from __future__ import annotations
-
 import errno
 import gc
 import os

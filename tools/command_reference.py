@@ -1,7 +1,5 @@
 """The list of all commands and their options, from the help texts. ``tools/docs.py`` writes it."""
 
-from __future__ import annotations
-
 import inspect
 from collections import defaultdict
 from collections.abc import Container, Iterator

@@ -1,7 +1,5 @@
 """Install programs from conda-forge with micromamba. Each package is pinned by version, build and checksum."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

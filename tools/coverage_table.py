@@ -1,7 +1,5 @@
 """Print the coverage by package: ``python -m tools.coverage_table FILE``, where FILE is coverage's report as JSON."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections import Counter

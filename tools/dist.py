@@ -5,8 +5,6 @@ their own, which uv makes. The program for arm64 cannot start here, so tests/int
 `--only-native` leaves it out.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

@@ -3,8 +3,6 @@
 The IDs and the plan keys have a page each. The commands, events, steps and states are parts of a page, between markers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

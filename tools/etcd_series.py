@@ -1,7 +1,5 @@
 """``python -m tools.etcd_series SERIES``: build that etcd, with conda-forge's Go on a machine without one."""
 
-from __future__ import annotations
-
 import sys
 
 from runbook.lab import etcdbuild

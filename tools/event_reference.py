@@ -1,7 +1,5 @@
 """The description of all events, from their schema. ``tools/docs.py`` writes it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from functools import cache

@@ -1,7 +1,5 @@
 """The page with every ID: errors, checks, webhook failures and triage's causes. ``tools/docs.py`` writes it."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import inspect

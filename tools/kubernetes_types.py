@@ -5,8 +5,6 @@ generated.pb.go connects the two, because the protobuf tags of the structs are n
 runbook/snapshots/etcd_files/objects/decoding.py describes the table.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

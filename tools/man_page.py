@@ -1,7 +1,5 @@
 """The manual page, ``man runbook``, from the help texts; ``tools/docs.py`` writes it."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterator, Sequence
 

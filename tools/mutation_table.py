@@ -3,8 +3,6 @@
 A timeout does not count as killed, and equivalent mutants count as survivors. ``pyproject.toml`` has the exclusions.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections import Counter

@@ -1,7 +1,5 @@
 """The page with all keys of a plan, from the schemas; ``tools/docs.py`` writes it."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator

@@ -8,8 +8,6 @@ A ratio is runbook's time divided by the peer's. Goals are judged at the large s
 The exit code is 1 if a goal is missed or a row fails.
 """
 
-from __future__ import annotations
-
 import argparse
 import compileall
 import contextlib

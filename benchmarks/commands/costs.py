@@ -1,7 +1,5 @@
 """What one command costs."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """The row of `history`, on a lab with one node."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import queue

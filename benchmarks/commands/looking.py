@@ -4,8 +4,6 @@ The programs that start on a host are counted in a further round, because strace
 With a silent host, the only peer is the release.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import time

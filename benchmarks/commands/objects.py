@@ -4,8 +4,6 @@ Encoding each object would take minutes. So each kind has some hundred encoded v
 whose placeholders are replaced by values of the same length.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import random

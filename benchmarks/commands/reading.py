@@ -1,7 +1,5 @@
 """The rows of `snapshot extract` and `snapshot diff`."""
 
-from __future__ import annotations
-
 import json
 import random
 import re

@@ -1,7 +1,5 @@
 """The row of a restore with many protective edits, on a lab with one node. Its figures cover only the outage."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

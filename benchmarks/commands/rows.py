@@ -1,7 +1,5 @@
 """What a row of the table is, and what the rows share."""
 
-from __future__ import annotations
-
 import compileall
 import contextlib
 import functools

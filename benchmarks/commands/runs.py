@@ -1,7 +1,5 @@
 """The rows about plans and runs: `preview`, `status` and `report`."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Iterator

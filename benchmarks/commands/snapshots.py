@@ -1,7 +1,5 @@
 """Snapshot files with generated objects. etcd can restore them."""
 
-from __future__ import annotations
-
 import itertools
 import random
 import struct

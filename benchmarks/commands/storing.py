@@ -1,7 +1,5 @@
 """The rows that use a store, which is a directory: `snapshot push`, `fetch` and `prune`, and `drill`."""
 
-from __future__ import annotations
-
 import filecmp
 import shutil
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Measure a row at its sizes, print the figures, and judge the goals."""
 
-from __future__ import annotations
-
 import contextlib
 import tempfile
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ The time is from the first login to the verification. Each row and size has a la
 used. The rounds share a cluster, so runbook has a longer history to read in each.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -5,8 +5,6 @@ Each command returns a document for programs and a text for people, and raises o
 steps.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Callable, Iterator, Sequence

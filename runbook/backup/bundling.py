@@ -1,7 +1,5 @@
 """Read the bundle that goes into a store with a snapshot."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ One script in one session does all of this. However the script ends (success, er
 removes the plain copy. After a SIGKILL or a power cut the next snapshot removes it, because the old lock is free.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Find out whether the running members have different data, and whose is the best one to save. Nothing is changed."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 

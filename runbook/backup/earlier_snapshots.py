@@ -1,7 +1,5 @@
 """What ``save`` and ``push`` know of a store's snapshots before they add one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

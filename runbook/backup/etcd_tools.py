@@ -3,8 +3,6 @@
 They are stored next to the snapshot while it is taken, and removed with it.
 """
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import os

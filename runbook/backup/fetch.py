@@ -1,7 +1,5 @@
 """``runbook snapshot fetch``: download a stored snapshot as a plain local file."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import secrets

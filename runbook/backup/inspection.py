@@ -1,7 +1,5 @@
 """Look for flaws in a snapshot on its way from a member to a store. The copy for that has no name, and ends at once."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Iterator
 

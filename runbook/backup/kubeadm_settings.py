@@ -1,7 +1,5 @@
 """Read kubeadm's two ConfigMaps from etcd, for the bundle of a cluster whose API server does not answer."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """``runbook snapshot list``: what a store can restore, and its content, as a text or a document."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime

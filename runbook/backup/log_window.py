@@ -1,7 +1,5 @@
 """How far back a prune must leave the shipped log, if its plan or its clock may not be the follower's. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 

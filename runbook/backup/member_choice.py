@@ -3,8 +3,6 @@
 All hosts are asked in parallel, and every unusable one is reported. Nothing is changed.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

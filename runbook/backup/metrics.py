@@ -3,8 +3,6 @@
 The file is read back before it is written, because the time of the last success must survive a failed run.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Open the sources of ``extract`` and ``diff``: a file, a stored snapshot, or the cluster of a plan."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from pathlib import Path

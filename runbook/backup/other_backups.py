@@ -4,8 +4,6 @@ Only reading such a file shows its revision and its cluster. runbook writes noth
 directory remembers the result until the file changes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -4,8 +4,6 @@ A plain listing goes by the names of the files that it has not read, and says so
 of a restore, which reads them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Decide whether a store may get a snapshot that is not encrypted. ``save`` and ``push`` share this rule."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Apply the retention policy (:mod:`runbook.plan.retention`) to a store. Only runbook's own files are removed."""
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """``runbook snapshot push``: put a snapshot file into a store."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

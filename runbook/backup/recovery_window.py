@@ -1,7 +1,5 @@
 """Can we restore from a store, and to when? The answer needs no private key, and decrypts nothing."""
 
-from __future__ import annotations
-
 import bisect
 import functools
 import itertools

@@ -4,8 +4,6 @@ A snapshot is removed first, its sidecar last. After an interruption the sidecar
 prune removes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from functools import partial

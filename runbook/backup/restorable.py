@@ -1,7 +1,5 @@
 """How far a restore from a store would reach now, according to its sidecars and what is read back of its log."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import KW_ONLY, dataclass, replace
 from datetime import UTC, datetime

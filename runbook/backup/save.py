@@ -1,7 +1,5 @@
 """``runbook snapshot save``: choose a member, take a snapshot, store it, prune the store, and report."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Sequence

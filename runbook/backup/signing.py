@@ -1,7 +1,5 @@
 """The key with which ``save`` and ``push`` sign. A key that cannot be read must not cost a backup."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from runbook.base.errors import NextStep, Refused, UsageError

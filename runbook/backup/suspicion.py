@@ -1,7 +1,5 @@
 """Decide whether a new snapshot is suspect: not of the cluster whose good snapshots the store has."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 

@@ -4,8 +4,6 @@ It does only part-way through its outage or its repair. The host's copy of the j
 tell: the copy is brought up to date before each command that changes a host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from runbook.base.errors import HostLocked, NextStep, RepeatCommand, UsageError

@@ -4,8 +4,6 @@ A plain local file is read in place. A stored, encrypted or packed snapshot is f
 file (``scratch``), because reading its content needs random access.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Callable, Iterator, Sequence

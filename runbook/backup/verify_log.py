@@ -1,7 +1,5 @@
 """``runbook snapshot verify PLAN``: the shipped log is a part of a store's latest data."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The answer with which ``runbook snapshot list`` begins, for people and for programs, and its ``--max-age``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from datetime import datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """age keys: recipients to encrypt to, identities to decrypt with."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import getpass

@@ -4,8 +4,6 @@ Python handles signals only between its own instructions. A library that blocks 
 delay Ctrl-C for a minute or longer.
 """
 
-from __future__ import annotations
-
 import contextlib
 import queue
 import threading

@@ -1,7 +1,5 @@
 """Clocks: one that tests can replace, and a time of day that ignores changes to the system clock."""
 
-from __future__ import annotations
-
 import time
 from datetime import UTC, datetime, timedelta
 from typing import Protocol

@@ -4,8 +4,6 @@ structlog is imported when a log is opened, so only commands that connect pay fo
 discards everything.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

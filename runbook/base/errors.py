@@ -5,8 +5,6 @@ halted part-way, 6 another run has locked a host, 7 restored but not verified, 8
 130 interrupted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Self, TypedDict
 

@@ -4,8 +4,6 @@ A clock that is days ahead makes every copy look old. So the date only makes a c
 has stayed overdue for a further seventh of its life, measured by the machine's uptime, which nobody can set.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import time

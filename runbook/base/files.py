@@ -1,7 +1,5 @@
 """Files on this machine: read and decode one, or write it completely or not at all."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl

@@ -4,8 +4,6 @@ A format gets the next number only if this program would misread it. A new key n
 that they do not know. A file that names no format has the first one.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from datetime import UTC, datetime

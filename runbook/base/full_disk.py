@@ -1,7 +1,5 @@
 """A full disk on this machine, which any write may meet, and which is no bug."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os

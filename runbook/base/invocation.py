@@ -3,8 +3,6 @@
 All code writes ``runbook VERB``, and so does everything that is stored. The start is put in where a command is shown.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """What differs between IPv4 and IPv6 in an address that is written down."""
 
-from __future__ import annotations
-
 
 def with_port(host: str, port: int | str | None) -> str:
     """Return ``HOST:PORT``, with brackets around an IPv6 address."""

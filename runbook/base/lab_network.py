@@ -1,7 +1,5 @@
 """Find the lab to which a known-hosts file belongs, enter its network, and keep advice within it."""
 
-from __future__ import annotations
-
 import functools
 import os
 from pathlib import Path

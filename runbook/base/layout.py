@@ -4,8 +4,6 @@ Output that is not a terminal is not wrapped, so that a search in a log finds a 
 ``LINES`` override the size.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import math

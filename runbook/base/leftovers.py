@@ -1,7 +1,5 @@
 """Remove a file or directory when this process ends, also by SIGKILL."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

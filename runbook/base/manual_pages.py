@@ -1,7 +1,5 @@
 """Find the manual on this machine, for a person who has no clone and no network."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 `runbook` brings its own interpreter. `runbook.pyz`, which pex makes, uses the machine's.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

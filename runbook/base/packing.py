@@ -1,7 +1,5 @@
 """Recognise a compressed file or an archive by its first bytes."""
 
-from __future__ import annotations
-
 import tarfile
 from pathlib import Path
 

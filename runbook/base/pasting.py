@@ -7,8 +7,6 @@ apostrophe swallows the next lines. So a comment has such characters only within
 
 # ruff: noqa: TID251 - this is the one place that quotes what is printed
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Mapping

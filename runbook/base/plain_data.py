@@ -1,7 +1,5 @@
 """Turn frozen dataclasses into JSON's values and back, guided by their type hints."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections.abc import Callable, Mapping

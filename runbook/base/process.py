@@ -7,8 +7,6 @@ Writes bypass Python's buffers. A buffer has a lock, and a thread that waits for
 would then wait for the lock and ignore Ctrl-C.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import io

@@ -1,7 +1,5 @@
 """The cause and the remedy of every error, by its reference."""
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Mapping
 from functools import cache

@@ -5,8 +5,6 @@ when this process ends, however it ends. The copy is in ``TMPDIR``, or else in `
 system in memory may not have enough room.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

@@ -4,8 +4,6 @@ The header of a file is a comment whose first paragraph is one sentence, and the
 shares with other files. ``docs/dev/scripts.md`` has the conventions.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from itertools import takewhile

@@ -4,8 +4,6 @@ Signing, and verifying with a known key, need no other program, so they work in 
 reads a file of allowed signers.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import subprocess

@@ -1,7 +1,5 @@
 """Where this machine keeps what outlasts a command."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

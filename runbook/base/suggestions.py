@@ -1,7 +1,5 @@
 """What a mistyped word probably meant. Only typos count: a word that is merely similar may mean the opposite."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from difflib import SequenceMatcher

@@ -1,7 +1,5 @@
 """Read a tar archive that nobody vouches for, in one pass and with bounded memory."""
 
-from __future__ import annotations
-
 import contextlib
 import tarfile
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """What a stream can show, and questions on the terminal while other threads draw on it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import select

@@ -1,7 +1,5 @@
 """Plain text for people: aligned columns, durations, and host output that is safe for a terminal."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime

@@ -4,8 +4,6 @@ etcd's tools log through zap, as JSON or as columns with tabs, and add Go's stac
 one short line among these.
 """
 
-from __future__ import annotations
-
 import re
 
 _LEVEL = "debug|info|warn|error|d?panic|fatal"

@@ -3,8 +3,6 @@
 The command line records the words when it starts. Advice says only what must change (``errors.RepeatCommand``).
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

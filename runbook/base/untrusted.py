@@ -3,8 +3,6 @@
 For any input, every function either returns the promised type or raises :class:`ParseError`.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re

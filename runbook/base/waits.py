@@ -4,8 +4,6 @@ Read a wait where it is used, never into a constant or a default argument.
 Only tests change one (``tests/support/waits.py``).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

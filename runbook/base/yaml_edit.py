@@ -1,7 +1,5 @@
 """Edit YAML or JSON as data, and change only the parts of the text that must change."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

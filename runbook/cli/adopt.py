@@ -1,7 +1,5 @@
 """Take over a run from another machine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

@@ -1,7 +1,5 @@
 """Colours for a terminal: what failed is red, a warning is yellow, and the labels of the result are bold."""
 
-from __future__ import annotations
-
 import re
 from functools import partial
 from typing import Any, TextIO

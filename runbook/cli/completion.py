@@ -1,7 +1,5 @@
 """Print the completion script of a shell."""
 
-from __future__ import annotations
-
 import click
 from click.shell_completion import BashComplete, FishComplete, ShellComplete, ZshComplete
 

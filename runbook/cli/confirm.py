@@ -1,7 +1,5 @@
 """Ask the responder for confirmation."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Watch a real restore on throwaway hosts."""
 
-from __future__ import annotations
-
 import signal
 import sys
 

@@ -1,7 +1,5 @@
 """Collect logs for somebody who helps you."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

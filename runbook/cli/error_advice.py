@@ -1,7 +1,5 @@
 """Add advice to the errors of verbs that never change a cluster."""
 
-from __future__ import annotations
-
 import signal
 from typing import Any
 

@@ -1,7 +1,5 @@
 """From an error to the message on standard error, the JSON, and the exit code."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import sys

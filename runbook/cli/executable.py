@@ -1,7 +1,5 @@
 """Where this program is installed."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Close a run, and remove its old data."""
 
-from __future__ import annotations
-
 import click
 
 from runbook.base import process, typed_command

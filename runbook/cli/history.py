@@ -1,7 +1,5 @@
 """List recent changes from etcd's log."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Write a plan from the hosts' configuration."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Run throwaway control planes for practice."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

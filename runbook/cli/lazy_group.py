@@ -1,7 +1,5 @@
 """Groups of verbs: one verb is one module or package, imported when it is typed."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The options of all commands that talk to hosts: --verbose and --log-file."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import json

@@ -1,7 +1,5 @@
 """The options of all commands that name hosts and log in to them, without a plan."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from dataclasses import fields

@@ -3,8 +3,6 @@
 Standard output carries the result, standard error the progress and the errors.
 """
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import inspect

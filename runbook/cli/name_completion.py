@@ -1,7 +1,5 @@
 """Complete the names on a command line: runs, and the nodes of a plan."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

@@ -1,7 +1,5 @@
 """What `undelete` and `revert` share: their options, and the file of the plan that they write and run."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path

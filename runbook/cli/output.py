@@ -1,7 +1,5 @@
 """How commands that work on a run print its progress and its result."""
 
-from __future__ import annotations
-
 import json
 import sys
 from typing import TextIO

@@ -1,7 +1,5 @@
 """Show a plan's steps, or do a dry run."""
 
-from __future__ import annotations
-
 import os
 import sys
 from dataclasses import asdict, replace

@@ -1,7 +1,5 @@
 """Print the timeline of a run."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 

@@ -1,7 +1,5 @@
 """Continue a run that was interrupted."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Undo a bad change, with no outage."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from collections.abc import Sequence

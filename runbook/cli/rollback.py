@@ -1,7 +1,5 @@
 """Return to the data from before the restore."""
 
-from __future__ import annotations
-
 import sys
 
 import click

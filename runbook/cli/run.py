@@ -1,7 +1,5 @@
 """Restore or repair a cluster from its plan."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """List the runs known on this machine."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import click

@@ -1,7 +1,5 @@
 """Print the JSON Schema of a plan or an output."""
 
-from __future__ import annotations
-
 import click
 
 from runbook.cli.options import OUTPUT

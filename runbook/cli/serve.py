@@ -1,7 +1,5 @@
 """Show a run on a read-only web page."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import ssl

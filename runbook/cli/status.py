@@ -1,7 +1,5 @@
 """Show the state of a run and what to do next."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from collections.abc import Generator, Iterator

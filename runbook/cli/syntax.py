@@ -1,7 +1,5 @@
 """Describe the options of a verb to the code that derives commands from the typed one."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import click

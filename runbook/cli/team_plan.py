@@ -1,7 +1,5 @@
 """The team's restore plan, for the commands that take their hosts, logins and backups from it."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 from pathlib import Path

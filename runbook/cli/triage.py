@@ -1,7 +1,5 @@
 """Find the cause, and recommend a recovery."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 import time

@@ -1,7 +1,5 @@
 """Bring deleted objects back, with no outage."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Check plan files for errors, offline."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from pathlib import Path

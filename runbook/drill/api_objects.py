@@ -1,7 +1,5 @@
 """List every kind of a snapshot through an API server, which decodes and decrypts each object."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from urllib.parse import quote
 

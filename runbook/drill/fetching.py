@@ -1,7 +1,5 @@
 """Copy the cluster's own kube-apiserver, or its etcd with both tools, from a host. The host is only read."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 

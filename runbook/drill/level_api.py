@@ -4,8 +4,6 @@ The restored objects name webhooks and aggregated API servers of the real cluste
 such connections to a socket that does not exist.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import ssl

@@ -4,8 +4,6 @@ The lab has real sshd and etcd. Its kubelets and API servers are stand-ins, whic
 So the level *api* checks the objects, and this level checks the procedure and the data of each member.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import time

@@ -1,7 +1,5 @@
 """The level *data*: a throwaway etcd serves the restored snapshot on loopback, and must agree with the file."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import ssl

@@ -1,7 +1,5 @@
 """Metrics about one cluster's drills, for node_exporter's textfile collector."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from pathlib import Path

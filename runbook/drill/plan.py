@@ -1,7 +1,5 @@
 """A drill's settings from the command line, and the plan that `init --kind drill` writes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import UTC, datetime

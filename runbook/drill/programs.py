@@ -1,7 +1,5 @@
 """Find the programs that a drill starts."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What a drill has measured and checked so far. The evidence is made from this record."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Iterator

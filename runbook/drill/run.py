@@ -1,7 +1,5 @@
 """``runbook drill``: carry out the levels, judge the result, and store the evidence of a success or a failure."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

@@ -3,8 +3,6 @@
 A janitor process cleans up. If the janitor is killed too, or the power fails, the next drill removes the directory.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl

@@ -1,7 +1,5 @@
 """``runbook drill schedule``: render a CronJob or a systemd timer for a drill plan, and alerts for either."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import unquote

@@ -1,7 +1,5 @@
 """Choose, download and verify the snapshot of a drill. Each kind of bad backup has its own reference."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import secrets

@@ -5,8 +5,6 @@ the others have had. After a restore, it joins the restored cluster with the cop
 rollback, it gets its old data and manifests back and joins the old cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import NoReturn

@@ -1,7 +1,5 @@
 """The one owner of a run's state in this process: its plan, its inputs, its status and its steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ A copy may say that a run is complete or rolled back although the hosts are in a
 read-only, before anyone relies on it. If they have done less, the run continues from their actual state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from runbook.base.errors import Halted

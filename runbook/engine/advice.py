@@ -1,7 +1,5 @@
 """What the engine needs to word an error. It is handed in, because good advice knows the checks and the steps."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Journal each command before it starts, and after it ends."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """What all parts of the engine share, and what never changes while it runs."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 from functools import cached_property

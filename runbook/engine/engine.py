@@ -4,8 +4,6 @@ This module knows nothing about etcd. The steps define the commands, the journal
 actual state, and the state tables decide. The engine can be killed at any point and restarted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import takewhile
 from typing import NoReturn

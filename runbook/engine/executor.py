@@ -3,8 +3,6 @@
 The executor decides nothing. It returns the hosts' answers, and the state tables decide.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Protocol

@@ -6,8 +6,6 @@ above every revision that clients have seen (``runbook.plan.generation``). Every
 still serves. If preparing fails, the run is unchanged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NoReturn
 

@@ -1,7 +1,5 @@
 """Halt a run after Ctrl-C. This needs no engine, which may not exist yet, and it asks no host."""
 
-from __future__ import annotations
-
 import contextlib
 
 from runbook.base.errors import Halted

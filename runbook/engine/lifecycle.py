@@ -6,8 +6,6 @@ guard passes, a trigger silently returns False, so every source ends with an ung
 ``finalize_event`` is swallowed, so that hook is not used.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Mapping, Sequence
 from typing import Any, Protocol

@@ -1,7 +1,5 @@
 """The hosts' locks: one run at a time, even if an earlier engine never released its locks."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from runbook.base.errors import HostLocked, NextStep

@@ -1,7 +1,5 @@
 """What an operation hands to the engine with its steps: all that depends on what runs on the hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Ask hosts a probe's questions: once, or repeatedly until they say yes or the time is up."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Answers that are so recent that the executor need not ask for them again."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

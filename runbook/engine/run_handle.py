@@ -1,7 +1,5 @@
 """The active run as an operation sees it. The operation may read all of it, but fires no transition."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

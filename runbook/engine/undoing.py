@@ -1,7 +1,5 @@
 """Undo steps: check that this is allowed, and give manual commands if a step cannot be undone."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Sequence
 from typing import NamedTuple, NoReturn
 

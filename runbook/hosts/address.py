@@ -1,7 +1,5 @@
 """A host's address and login settings: plain data, so that it can be sent to a sender process as JSON."""
 
-from __future__ import annotations
-
 import json
 import os
 from dataclasses import asdict, dataclass, field, replace

@@ -1,7 +1,5 @@
 """The three streams of one program on a host, over either SSH client."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from typing import TYPE_CHECKING, Protocol

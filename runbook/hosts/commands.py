@@ -1,7 +1,5 @@
 """Shorthands for read-only questions to a host, and for commands that a responder types."""
 
-from __future__ import annotations
-
 import os
 import re
 

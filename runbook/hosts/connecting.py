@@ -1,7 +1,5 @@
 """Connect to a plan's hosts: through a lab's network if the plan belongs to a lab, and with the local login files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One SSH connection per host: opened when first needed, kept open, and reopened if it dies."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import socket

@@ -4,8 +4,6 @@ etcdutl reports no progress, but it begins a restore by copying the snapshot. Th
 connection, because a host may allow only one session for each (``MaxSessions``).
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Choose who logs in if a plan has no ``ssh.user``: the ``User`` that the SSH configuration sets, or else root."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.hosts import remote_script

@@ -4,8 +4,6 @@ Those hosts are processes on this machine, so a path such as /var/lib/etcd would
 prevent accidents. They are no sandbox: a plan's own commands can do all that the user can.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from dataclasses import asdict, dataclass

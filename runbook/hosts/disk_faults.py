@@ -1,7 +1,5 @@
 """After a command has failed, ask its host whether a disk is the cause."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """One hop with Fabric: open a socket, verify the host's key, log in. Every phase has a deadline."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import socket

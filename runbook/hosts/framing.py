@@ -1,7 +1,5 @@
 """Split an output stream into the outputs of single commands, and limit how much is kept."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Hosts from the command line, ``[user@]host[:port]``, as targets without a plan."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import replace

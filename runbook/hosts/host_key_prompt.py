@@ -1,7 +1,5 @@
 """Ask a person whether to trust a host that known_hosts does not list, as ``ssh`` does. Never for a changed key."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hmac

@@ -1,7 +1,5 @@
 """Explain why a host's key is not trusted, with the commands that compare it and trust it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from runbook.base.lab_network import keep_within_lab

@@ -1,7 +1,5 @@
 """The keys that Paramiko offers to a host: from the plan, the SSH configuration, the agent and ``~/.ssh``."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import os

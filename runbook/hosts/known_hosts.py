@@ -4,8 +4,6 @@ Paramiko's own reader supports neither patterns nor ``@revoked`` and keeps only 
 server key types that are not in the file, so that a known host looks unknown.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hashlib

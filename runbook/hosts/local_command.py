@@ -1,7 +1,5 @@
 """Run a plan's own command on the responder's machine."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import selectors

@@ -1,7 +1,5 @@
 """How a login fails, with either SSH client."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from enum import Enum

@@ -1,7 +1,5 @@
 """All hosts of a run in parallel: one thread and one deadline per host, so a dead host does not hide the others."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import queue

@@ -1,7 +1,5 @@
 """A directory for this process's sockets and small files. It is removed when the process ends, also by SIGKILL."""
 
-from __future__ import annotations
-
 import atexit
 import hashlib
 import os

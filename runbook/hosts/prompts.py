@@ -6,8 +6,6 @@ the user's own ``SSH_ASKPASS``, or on the terminal. A key's passphrase stays in 
 
 # ruff: noqa: TID251 - what is quoted here is executed, not printed
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import json

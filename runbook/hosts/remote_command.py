@@ -1,7 +1,5 @@
 """Run commands on one host, from the connection to the result. Failures of a host are results, never exceptions."""
 
-from __future__ import annotations
-
 import secrets
 import threading
 import time

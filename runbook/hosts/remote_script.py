@@ -9,8 +9,6 @@ exits too, because the failure would otherwise go unnoticed.
 
 # ruff: noqa: TID251 - what is quoted here is executed, not printed
 
-from __future__ import annotations
-
 import base64
 import math
 import re

@@ -1,7 +1,5 @@
 """The way to a host: its jump hosts in order, each with its settings and its known keys."""
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Sequence

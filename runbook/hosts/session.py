@@ -1,7 +1,5 @@
 """One program on one host: send its script, read framed answers, with a time limit for every wait."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Iterable, Iterator

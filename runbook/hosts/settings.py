@@ -1,7 +1,5 @@
 """A host's settings in the SSH configuration, as ``ssh -G`` prints them. Without ``ssh``, our own parser reads them."""
 
-from __future__ import annotations
-
 import functools
 import getpass
 import os

@@ -1,7 +1,5 @@
 """Fetch small files from hosts in pieces. A host may answer anything, so every size and number is limited."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A :class:`~runbook.hosts.channel.Channel` over ``ssh`` or a local shell: one process behind three pipes."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl

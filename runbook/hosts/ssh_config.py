@@ -8,8 +8,6 @@ written as one ``Match`` with the conditions of both.
 
 # ruff: noqa: TID251 - what is quoted here is executed, not printed
 
-from __future__ import annotations
-
 import getpass
 import glob
 import io

@@ -1,7 +1,5 @@
 """Turn the words of an ``ssh`` that could not log in into the same errors that a login with Fabric has."""
 
-from __future__ import annotations
-
 import errno
 import os
 import re

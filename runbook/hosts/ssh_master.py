@@ -4,8 +4,6 @@ So a passphrase, a touch or a second factor is needed once for each host, and on
 lives until its connection dies or this process ends. A master that the user already has is used instead.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 import os

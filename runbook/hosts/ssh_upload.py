@@ -4,8 +4,6 @@ A host that Fabric reaches gets a second login for that. If ``ssh`` cannot start
 the caller falls back to a method with better messages.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 

@@ -5,8 +5,6 @@ public key. Both sides derive the same secret (ECDH), which is therefore in no r
 of ``openssl enc``, with a new salt. SSH protects the data against changes, so the cipher only has to hide it.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import secrets

@@ -4,8 +4,6 @@ The password goes to sudo's standard input, and only after sudo has asked for it
 needs none would leave it for the shell.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable

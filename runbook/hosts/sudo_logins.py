@@ -1,7 +1,5 @@
 """The logins at which sudo has asked this process for a password."""
 
-from __future__ import annotations
-
 _WANTS_PASSWORD: set[tuple[str | None, str]] = set()
 
 

@@ -4,8 +4,6 @@ A password is tried on one host, and then on all with the same user. A child pro
 asks its parent.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The hosts on which sudo records runbook's sessions, and which cannot encrypt them. Those recordings get Secrets."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable
 

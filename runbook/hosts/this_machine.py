@@ -1,7 +1,5 @@
 """The machine on which runbook runs, as a host: what it is called, and whether a plan means it."""
 
-from __future__ import annotations
-
 import ipaddress
 import os
 import socket

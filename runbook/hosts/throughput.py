@@ -1,7 +1,5 @@
 """Measure how fast this machine sends data to a host. The host counts the bytes and stores nothing."""
 
-from __future__ import annotations
-
 import os
 import time
 

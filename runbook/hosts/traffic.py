@@ -1,7 +1,5 @@
 """What the connections to the hosts are doing right now, for progress displays. Nothing here affects a run."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Decide whether a login needs the system's ``ssh``: it does for every setting that is not known to work without it."""
 
-from __future__ import annotations
-
 from runbook.hosts import prompts
 from runbook.hosts.known_hosts import read_known_keys
 from runbook.hosts.route import Hop

@@ -4,8 +4,6 @@ Large files are sent by a separate process for each host, because threads would 
 is the system's ``ssh`` (:mod:`runbook.hosts.ssh_upload`), or else a Python interpreter that is started here.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -3,8 +3,6 @@
 Started by :func:`runbook.hosts.upload.deliver_in_subprocess` as ``python -m runbook.hosts.upload_process``.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """The stages in which `Lab.up` builds and boots a lab."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

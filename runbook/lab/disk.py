@@ -1,7 +1,5 @@
 """The content of the disks: the layer that all hosts of a lab share, and each host's own files."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import secrets

@@ -1,7 +1,5 @@
 """The lab's errors: the place, the finding and the remedy, each with its exit code."""
 
-from __future__ import annotations
-
 
 class LabError(Exception):
     """The lab failed; exit code 1."""

@@ -4,8 +4,6 @@
 downloads. No release binary is needed, nothing is installed, and a second call reuses the first build.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import json

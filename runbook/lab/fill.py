@@ -1,7 +1,5 @@
 """Content for a lab's cluster: the objects that every cluster has, samples, and ballast; and snapshots of it."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """A lab as an object: remove it, crash and boot hosts, pull cables, run commands on hosts or as the operator."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import json

@@ -1,7 +1,5 @@
 """The state of a lab, seen from the operator's network."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import time

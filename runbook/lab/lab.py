@@ -1,7 +1,5 @@
 """A lab with all its operations: start it, inspect it, fill it, save snapshots of it."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Names, addresses and paths of a lab. Pure, and fast to import."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

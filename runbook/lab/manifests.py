@@ -1,7 +1,5 @@
 """The static pods of a control plane, with the same fields as those of `kubeadm init` and `kubeadm join` (1.30)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import PurePosixPath
 from typing import Any

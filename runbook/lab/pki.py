@@ -4,8 +4,6 @@ Source of the layout, names and subject alternative names: "PKI certificates and
 documentation.
 """
 
-from __future__ import annotations
-
 import base64
 import datetime
 import ipaddress

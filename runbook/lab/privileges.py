@@ -1,7 +1,5 @@
 """What this process may do, and whether that is enough for a lab."""
 
-from __future__ import annotations
-
 import enum
 import os
 import platform

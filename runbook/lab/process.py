@@ -1,7 +1,5 @@
 """The lab's own processes: started in a bare interpreter, identified by pid and start time, killed by both."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -1,7 +1,5 @@
 """Programs on PATH, and the cache directory for those that are not."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

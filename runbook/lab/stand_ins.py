@@ -1,7 +1,5 @@
 """Install the stand-ins of `guest/` where a host can run them."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -5,8 +5,6 @@ with apt and a separate apt state, and unpacked below the project's cache direct
 machine's own apt lists and caches do not change.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import platform

@@ -3,8 +3,6 @@
 The flags are those of the static pods, and the certificates stay in kubeadm's places.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from runbook.lab.guest.wire import UNITS

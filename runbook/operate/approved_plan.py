@@ -1,7 +1,5 @@
 """The plan as approved for a run, with connection settings that were changed later."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """What the checks saw of the cluster before a run changed it, from the journal alone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from runbook.engine.runs.run_history import RunHistory

@@ -4,8 +4,6 @@ A restore and a late rollback both pass through here, each with its own generati
 The journal gets only the objects' names. Their values stay in memory until each member's host has them.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """``runbook finish``: remove the files of a run from its hosts."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """What a run's journal shows to be at stake, and what it shows as accepted."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ Another file is suggested only if it has the approved plan's SHA-256. Otherwise 
 the hosts, with the logins from any plan of the run that is left.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from pathlib import Path

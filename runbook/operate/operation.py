@@ -1,7 +1,5 @@
 """What a restore or a repair hands to the engine; see :class:`runbook.engine.operation.Operation`."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """How a command on a run ends, unless it raises an error."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from runbook.engine.runs.run_history import RunHistory

@@ -1,7 +1,5 @@
 """Everything that a run would do, collected from its steps, for the preview and the digest."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING

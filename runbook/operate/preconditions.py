@@ -8,8 +8,6 @@ time of the last known state.
 A rollback of a run that has only prepared also removes and closes it. If that is interrupted, it can be continued.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import StrEnum
 

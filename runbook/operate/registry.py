@@ -3,8 +3,6 @@
 Only the usual restore is imported with this module: `status` and `report` need no procedure but that of their run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from functools import cache
 from pkgutil import resolve_name

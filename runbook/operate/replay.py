@@ -1,7 +1,5 @@
 """Replay a journal with the effects of the procedure that its first line names."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

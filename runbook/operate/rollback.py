@@ -1,7 +1,5 @@
 """``runbook rollback``: return to the old data or, after that, to the restored data."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """``runbook run``: carry out a new run from start to end."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The first line of a run's journal, which pins all that was approved."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from runbook import __version__

@@ -1,7 +1,5 @@
 """Open the engine on a run, for `run`, `resume`, `rollback` and `finish`: epoch, connections, view, interrupts."""
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """One look at a run, for `status`: from this machine's journal, or from the hosts."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Generator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The limit on absent nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from runbook.base.errors import NextStep, RepeatCommand, UsageError

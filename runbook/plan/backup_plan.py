@@ -4,8 +4,6 @@
 restore plan does, so everything that queries hosts accepts it.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal

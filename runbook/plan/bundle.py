@@ -1,7 +1,5 @@
 """What new machines need besides a snapshot, as frozen data. It has the keys of all CAs, so nothing shows it."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import dataclass, field
 

@@ -6,8 +6,6 @@ for all checks. A plain check sends a host either a fixed list of commands, or n
 machine, or a member's disk.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

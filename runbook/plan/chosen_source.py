@@ -4,8 +4,6 @@ A refusal often offers one file in place of a selector. A file that a person nam
 these checks too. It therefore keeps them, with the option ``check=``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from runbook.plan.plan import Snapshot

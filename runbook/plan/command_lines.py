@@ -1,7 +1,5 @@
 """Commands of this program, for a person to type."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from runbook.base import typed_command

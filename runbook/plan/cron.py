@@ -4,8 +4,6 @@ The reference is github.com/robfig/cron/v3, which the controller uses. Sunday is
 around the end of the week. If both day and weekday are given, matching either is enough. All times are UTC.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

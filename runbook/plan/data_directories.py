@@ -4,8 +4,6 @@ With ``swap``, everything is in the plan's data directory. With ``new-directory`
 ``DATA-RUN``, and the old data always from the plan's directory, also after a rollback.
 """
 
-from __future__ import annotations
-
 import posixpath
 
 from runbook.plan.generation import RESTORED_DATA

@@ -4,8 +4,6 @@ Any other manager may be a controller that keeps its records in an object. Label
 copy them. Unless a client names its manager, the API server takes the first word of the client's user agent.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 

@@ -1,7 +1,5 @@
 """A drill plan (``kind: EtcdDrill``) as frozen data. It names no host, so a drill cannot log in anywhere."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Parse a duration: Go's syntax with days and weeks, and what runbook prints. Every option and plan key uses this."""
 
-from __future__ import annotations
-
 import re
 
 _SECOND = 1_000_000_000

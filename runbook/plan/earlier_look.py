@@ -1,7 +1,5 @@
 """What a run's first checks have found out, for the checks that are repeated or that verify the run."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

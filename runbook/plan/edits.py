@@ -1,7 +1,5 @@
 """The edits that a restore makes to the restored objects, as findings and the journal have them: without any value."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The events of a run's journal. ``schemas/events.schema.json`` describes each, with its fields."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

@@ -1,7 +1,5 @@
 """The findings of checks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

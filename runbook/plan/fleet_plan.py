@@ -1,7 +1,5 @@
 """An inventory (``kind: Fleet``) as frozen data. ``schemas/fleet.schema.json`` describes each setting."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -6,8 +6,6 @@ source says which earlier branch still counts, and up to which revision. All els
 the end of an earlier branch, so it brings that branch's writes back without a rule of its own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

@@ -9,8 +9,6 @@ own directory below the run's directory, and its own hidden children of the data
 The data to restore is chosen only while a generation prepares. It is written to the journal, and read from there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -4,8 +4,6 @@ Released versions have left these names on disks, so they never change. ``base/n
 names that the scripts need, and a test compares the two.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 

@@ -3,8 +3,6 @@
 The tools' own output rarely says so: on a full disk, dash reports "I/O error", and the next command a missing file.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The lock that a run holds on each host: who holds it, and a description for messages."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from datetime import UTC, datetime

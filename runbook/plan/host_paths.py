@@ -1,7 +1,5 @@
 """How paths on a host relate to each other, by their text alone."""
 
-from __future__ import annotations
-
 
 def is_within(path: str, directory: str) -> bool:
     """Return True if the path is that directory, or is below it."""

@@ -1,7 +1,5 @@
 """Find and replace IP addresses and host names in any text. Addresses are compared as parsed addresses. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

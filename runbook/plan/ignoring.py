@@ -1,7 +1,5 @@
 """What ``--ignore-check`` and ``spec.ignoreChecks`` do to findings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What `finish` leaves on a host, because it may be the only copy of something that nobody has agreed to lose."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 

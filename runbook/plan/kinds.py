@@ -1,7 +1,5 @@
 """The kinds that are built into Kubernetes, as `kubectl api-resources` lists them."""
 
-from __future__ import annotations
-
 import functools
 
 HEARTBEATS = ("masterleases", "peerserverleases")

@@ -1,7 +1,5 @@
 """Which results of a read-only command are answers. Every other result is unknown."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The options with which a command logs in to hosts when there is no plan."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, fields, replace
 from pathlib import Path

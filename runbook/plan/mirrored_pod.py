@@ -1,7 +1,5 @@
 """A plan's list of what new machines get from one of the snapshot's mirror pods."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import dataclass
 

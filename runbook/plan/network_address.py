@@ -1,7 +1,5 @@
 """Host names and IP addresses in URLs. Pure, and fast to import."""
 
-from __future__ import annotations
-
 import functools
 import ipaddress
 from collections.abc import Sequence

@@ -3,8 +3,6 @@
 ``runbook.snapshots.etcd_files.format.object_names`` compares a parsed name with the keys in etcd.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

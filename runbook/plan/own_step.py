@@ -1,7 +1,5 @@
 """An entry of ``spec.steps``: a team's command with its undo, or a pause."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass

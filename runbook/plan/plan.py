@@ -4,8 +4,6 @@
 absolute and refer to the *hosts'* file systems unless a field says otherwise.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, fields, replace

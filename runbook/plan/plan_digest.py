@@ -1,7 +1,5 @@
 """The digest of a plan, which covers every field that is not listed here."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from dataclasses import replace

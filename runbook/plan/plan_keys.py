@@ -3,8 +3,6 @@
 It is the field's name in camelCase, unless the field declares another with ``metadata=key(…)``.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping
 from dataclasses import Field, fields

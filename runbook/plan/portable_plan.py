@@ -1,7 +1,5 @@
 """A plan without the paths of the responder's machine, so that a colleague's checkout gives the same digest."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from urllib.parse import unquote

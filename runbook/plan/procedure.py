@@ -1,7 +1,5 @@
 """An operation's procedure for the engine, the preview and the reports: steps, and related probes and commands."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property

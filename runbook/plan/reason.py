@@ -1,7 +1,5 @@
 """The reason why a host has not said yes: a text for people, a code and data for programs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """How a snapshot was built from a log. It has names of objects, but no values."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, fields
 from typing import Any, TypedDict

@@ -1,7 +1,5 @@
 """Parse a ``spec.snapshot.from`` that needs a write-ahead log: a member's own data, or a point in time. No I/O."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from dataclasses import replace

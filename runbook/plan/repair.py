@@ -1,7 +1,5 @@
 """What the program knows of any repair. The repairs themselves are in ``repairs.py``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path

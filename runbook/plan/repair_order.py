@@ -1,7 +1,5 @@
 """Who is a member at each point of a repair plan, and which hosts the repair needs. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from runbook.plan.plan import Node, Plan

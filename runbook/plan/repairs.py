@@ -1,7 +1,5 @@
 """The repairs, one class each, and their form in a journal. Their steps are in ``repair/steps``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from os.path import expanduser

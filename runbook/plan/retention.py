@@ -15,8 +15,6 @@ The invariant: what the plan promises, and the store could restore before prunin
 How full the store is plays no part.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Revisions as a plan lists them, such as `5188-5190,5193`."""
 
-from __future__ import annotations
-
 import bisect
 import re
 from collections.abc import Iterable

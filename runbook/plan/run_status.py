@@ -1,7 +1,5 @@
 """The states of a run, and the triggers that move a run or a step."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

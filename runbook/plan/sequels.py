@@ -1,7 +1,5 @@
 """Questions and uploads that depend on a host's answer; see ``Command.sequel`` and ``Upload.source_command``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial

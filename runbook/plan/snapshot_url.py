@@ -5,8 +5,6 @@ A URL names one snapshot (``s3://bucket/prod-eu1/NAME.db.zst.age``), or a store 
 decrypted or chosen first; a plain ``.db`` file is read directly. ``STORE?name=NAME`` reads any file through its store.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from datetime import datetime

@@ -4,8 +4,6 @@ Each part can be unknown. What has become unknown is not worse, because a cluste
 nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 from enum import StrEnum

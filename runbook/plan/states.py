@@ -1,7 +1,5 @@
 """The states of a step, and the possible answers to a probe."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum

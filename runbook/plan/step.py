@@ -5,8 +5,6 @@ done, how to undo it, is it undone. Every answer is a pure function of plan, hos
 rollback and the tests all use the same definition.
 """
 
-from __future__ import annotations
-
 import inspect
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence

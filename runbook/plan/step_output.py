@@ -1,7 +1,5 @@
 """The output of a plan's own command: how much of it is kept, and how it is made safe to show."""
 
-from __future__ import annotations
-
 import re
 
 from runbook.base.redaction import MASK, masked

@@ -1,7 +1,5 @@
 """Where a plan's own step runs."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from runbook.plan.own_step import ALL, ANY, WORKERS, OwnStep

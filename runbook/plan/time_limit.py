@@ -1,7 +1,5 @@
 """A time limit that knows the setting it comes from, and the one wording for a limit that was exceeded."""
 
-from __future__ import annotations
-
 from runbook.base.text import duration
 
 TIMED_OUT = 124

@@ -1,7 +1,5 @@
 """Recognize timeouts, and give commands more time."""
 
-from __future__ import annotations
-
 import math
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Parse a time as people type it or paste it. Every option, URL and plan key with a time is read here."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 

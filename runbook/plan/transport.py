@@ -4,8 +4,6 @@ Every call goes to all its hosts in parallel, with a deadline for each, and retu
 not answer gives ``Result(code=None)``, never an exception, so that one dead host does not hide the others' answers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol

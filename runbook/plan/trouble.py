@@ -1,7 +1,5 @@
 """Why a host could not be reached, or gave no answer: a text for people, and data for programs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The answer that a check does not have, and the reason for that."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import Enum, auto

@@ -4,8 +4,6 @@ A webhook's URL, headers and routing key are credentials. So they are in no plan
 environment or in a file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum

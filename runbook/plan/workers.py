@@ -1,7 +1,5 @@
 """What a run knows about the workers before it changes anything. It answers only for those that worked then."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """The checks of a repair, in the order of their table."""
 
-from __future__ import annotations
-
 from runbook.plan.check import CheckList
 from runbook.repair.checks.certificates import MemberCertificates, Reissuable
 from runbook.repair.checks.fences import FencedAddress, FenceSafe, StaysFenced

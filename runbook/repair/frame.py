@@ -1,7 +1,5 @@
 """What the procedures of all repairs, undeletes and reverts share: the first steps, and how a run is closed."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The procedure of a repair plan: which steps its entries become, and in which order."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """The checks of a restore, in the order of their table."""
 
-from __future__ import annotations
-
 from runbook.plan.check import CheckList
 from runbook.restore.checks.fresh_hosts.bundle import BundleFits
 from runbook.restore.checks.fresh_hosts.endpoint import EndpointServed, OldClusterGone

@@ -1,7 +1,5 @@
 """A plan's own steps, and their places in a restore. ``runbook.operate.own_steps.step_runner`` carries them out."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import cache

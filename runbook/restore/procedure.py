@@ -1,7 +1,5 @@
 """The procedure of a restore: its steps, and the commands and probes around them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

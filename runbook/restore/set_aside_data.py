@@ -3,8 +3,6 @@
 Only etcd matters here. Which commands ask a host depends on the distribution (``Procedure``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """The checks of an undelete or a revert, in the order of their table."""
 
-from __future__ import annotations
-
 from runbook.plan.check import CheckList
 from runbook.repair.checks.outcome import AlarmsBefore, NoNewAlarm
 from runbook.restore.checks.local_scripts import LocalScripts

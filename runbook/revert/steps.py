@@ -1,7 +1,5 @@
 """The steps that create deleted objects and revert changed ones. Each looks, gets a list of work, and does it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial

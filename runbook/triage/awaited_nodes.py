@@ -3,8 +3,6 @@
 A complete run has released its locks, so triage finds it among the runs on this machine.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Rank all copies that triage has found, and enter the result in the facts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime

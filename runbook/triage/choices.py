@@ -1,7 +1,5 @@
 """For each competing history, the way that keeps it. It is recommended only if all others are lost. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """Which ways are open, and which one comes first: by their rank, and within a rank by the least loss. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

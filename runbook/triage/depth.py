@@ -1,7 +1,5 @@
 """How much of the disks triage reads: small ones whole, and large ones if there is doubt, or no second copy."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The expensive half of the survey: what the members' disks, their hashes and the snapshot show."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -4,8 +4,6 @@ Each compaction leaves a hash, which costs nothing. A fresh one reads the whole 
 writes meanwhile. Source: etcd's ``mvcc/hash.go``, and ``hashByRev`` in ``kvstore.go``.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

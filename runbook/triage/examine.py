@@ -1,7 +1,5 @@
 """From the hosts' first answers to all facts: the survey, and then the disks. Nothing is written on any host."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@
 serves whatever was left in the usual directory, and looks healthy.
 """
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Search for former manifests where a pod fails or an upgrade is half done, and write the plan that puts them back."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import posixpath

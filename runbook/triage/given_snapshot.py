@@ -1,7 +1,5 @@
 """Look into the snapshot that was named: it knows the other members, and it may be of an empty cluster."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Say once what is true of several hosts. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Hashable, Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Choose the member whose database a repair copies first, so that a recent deletion can still be undone."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.copies.deletions import is_undo_window_closing
 from runbook.control_plane.facts.records.etcd import MemberDataState
 from runbook.triage.situation import Situation

@@ -1,7 +1,5 @@
 """Find out whether only one of the competing histories can be restored, so that nobody has to choose."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

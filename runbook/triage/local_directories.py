@@ -1,7 +1,5 @@
 """Read the copies of etcd's data directory that the user has named on this machine."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator, Sequence

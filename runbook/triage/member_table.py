@@ -1,7 +1,5 @@
 """The table of the members, and what ``--explain`` adds above the verdict. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from runbook.base.errors import NextStep

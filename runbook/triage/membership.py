@@ -1,7 +1,5 @@
 """Match etcd's member list with the hosts: learners, members that never started, and members without a host. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

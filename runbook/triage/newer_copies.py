@@ -1,7 +1,5 @@
 """The copies with writes that the recommendation lacks, newer or older. Each is named, and gets a plan. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """One host is enough: learn of the other control planes and etcd hosts, and visit them if the user agrees."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace

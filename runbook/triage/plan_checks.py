@@ -1,7 +1,5 @@
 """Run the checks of a plan before triage writes it. A refusal leads to work by hand, or else to an investigation."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace

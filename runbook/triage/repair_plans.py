@@ -1,7 +1,5 @@
 """Write the plan of a way that repairs, and give the way its steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

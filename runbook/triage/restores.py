@@ -1,7 +1,5 @@
 """The plans and commands of the ways that restore, and of ``readdress``, which may."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """From the command line's hosts, or from saved facts, to the ways out."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path

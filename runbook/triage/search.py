@@ -1,7 +1,5 @@
 """Connect the choice of a copy to the hosts. Nothing is asked or read until the decision needs it."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """What the ways judge: etcd's members, and the problems. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Data that triage could not examine, because it is not in a member's data directory; and how to get at it. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 The recommendation stays. The plan's checks must refuse the restore, so that it runs only if a person ignores them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 

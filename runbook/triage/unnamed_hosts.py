@@ -1,7 +1,5 @@
 """Find the members on hosts that were not named. The named hosts ask them; nobody logs in there."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Decide whether enough could be read to recommend a copy: of the named source, and of the backups on the hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base import age_keys

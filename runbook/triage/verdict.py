@@ -1,7 +1,5 @@
 """Triage's answer on one screen: each fact once, and what concerns the data last. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum, auto

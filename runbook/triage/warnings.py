@@ -1,7 +1,5 @@
 """What matters on every way, and is no problem of the cluster. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.text import listed

@@ -1,7 +1,5 @@
 """What a way out is. Each one is a file in ``ways/``."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace

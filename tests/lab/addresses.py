@@ -1,7 +1,5 @@
 """Give hosts of a lab, or of the real cluster, other addresses."""
 
-from __future__ import annotations
-
 import json
 
 from runbook.lab import Lab

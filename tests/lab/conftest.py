@@ -1,7 +1,5 @@
 """The lab for tests: each session its own, by name, so that nobody's lab is disturbed and no process survives."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """A person at a terminal on one of a lab's hosts. Only there may a test use `--local`."""
 
-from __future__ import annotations
-
 import contextlib
 import gzip
 import os

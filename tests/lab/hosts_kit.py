@@ -1,7 +1,5 @@
 """What the tests of the SSH layer share: a quiet lab, targets in it, and a witness that remembers."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import threading

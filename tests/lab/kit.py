@@ -1,7 +1,5 @@
 """Small helpers for the tests of whole runs: find facts in a message, and make a lab's databases large."""
 
-from __future__ import annotations
-
 import math
 import re
 

@@ -1,7 +1,5 @@
 """The moments at which a sweep on the lab kills a run: all, one in four, or a few that the seed draws."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 The lab and the real cluster both use it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

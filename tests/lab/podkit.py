@@ -4,8 +4,6 @@ What a container is given is what Kubernetes would give it: the volumes at their
 user and groups, no capability, a root file system that it cannot write, and nothing in its environment but its own.
 """
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import sys

@@ -4,8 +4,6 @@
 etcdutl alone, so that the cross-member proof can be shown clusters which the procedure would never make.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -4,8 +4,6 @@
 real containerd and a real API server. Each returns what it saw, and fails where that is not what the procedure assumes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import time

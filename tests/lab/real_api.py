@@ -1,7 +1,5 @@
 """A lab of one node whose API server, controller manager and kubectl are the real programs. No pod ever runs."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

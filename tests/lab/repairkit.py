@@ -1,7 +1,5 @@
 """Run repair plans on a lab, and ask etcd what has become of it."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """An sshd on loopback with accounts of its own, keys of many kinds, and a home whose ``.ssh`` a test fills."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

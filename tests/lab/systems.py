@@ -4,8 +4,6 @@
 programs on all hosts. ``python -m tests.lab.systems`` downloads the packages into the cache.
 """
 
-from __future__ import annotations
-
 import inspect
 import os
 import shutil

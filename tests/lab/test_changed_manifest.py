@@ -1,7 +1,5 @@
 """A manifest that is edited while a run is halted: the difference is shown, and both printed ways out work."""
 
-from __future__ import annotations
-
 import json
 import time
 from pathlib import Path

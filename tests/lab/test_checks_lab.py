@@ -1,7 +1,5 @@
 """Each first check, made false alone on real hosts: it speaks there, and no other check does."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import time

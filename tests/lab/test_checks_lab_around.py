@@ -1,7 +1,5 @@
 """First checks of what stands around etcd: each made false on real hosts. Only it, and who must speak, are asked."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shlex

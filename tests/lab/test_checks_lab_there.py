@@ -1,7 +1,5 @@
 """A snapshot on a host's disk is looked into as one on this machine is, and nothing of it is left here or there."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

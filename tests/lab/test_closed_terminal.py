@@ -1,7 +1,5 @@
 """Run, resume and rollback each lose their terminal in the outage."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A node that comes back to a run which went on without it: asked before its first step and after its last."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

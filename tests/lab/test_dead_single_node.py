@@ -1,7 +1,5 @@
 """A guard blocks without an answer, but that must not keep the only node of a dead cluster from being restored."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

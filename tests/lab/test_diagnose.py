@@ -1,7 +1,5 @@
 """`runbook diagnose` on a cluster without a quorum, full of planted secrets: all is there but them."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Drills at the levels api and cluster, on a snapshot that a real kube-apiserver has written."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import select

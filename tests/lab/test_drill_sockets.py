@@ -4,8 +4,6 @@ A drill is a test restore of a stored snapshot. Its level says how much it start
 only etcd. `drills.put` and `drills.put_taken` store the snapshot, and `drills.plan` writes the drill's plan.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Other versions of etcd than the distribution's 3.5: a whole restore on 3.6 and 3.7, and what is refused."""
 
-from __future__ import annotations
-
 import fcntl
 import shutil
 import subprocess

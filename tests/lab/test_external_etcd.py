@@ -4,8 +4,6 @@
 check. `on` runs a shell script on a host, and `do` damages hosts. The tests share one lab.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

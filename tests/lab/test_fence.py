@@ -1,7 +1,5 @@
 """A host that serves an empty cluster is fenced, and comes back only with the right data."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`finish` on real hosts: it asks whether the cluster serves before it removes the last copy of the old data."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path

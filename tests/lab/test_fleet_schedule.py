@@ -1,7 +1,5 @@
 """A real kube-apiserver judges the manifests of a fleet. It knows rules that no schema has."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

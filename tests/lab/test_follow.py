@@ -1,7 +1,5 @@
 """`runbook snapshot follow` over SSH, and restores from its store, as a responder types them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

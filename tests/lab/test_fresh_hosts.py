@@ -1,7 +1,5 @@
 """Restores on hosts that have lost everything. The bundle is from one host, so two get other addresses than it has."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Game days, played through a pipe and on a terminal. This file gives away the repairs."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

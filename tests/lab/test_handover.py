@@ -1,7 +1,5 @@
 """A colleague with only a checkout sees a paused run, takes it over and ends it, naming only the plan."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Callable

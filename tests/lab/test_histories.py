@@ -1,7 +1,5 @@
 """Competing histories: each plan passes its checks, and the chosen cluster serves throughout."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lab.faults.triage.damage import do

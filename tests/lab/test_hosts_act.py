@@ -1,7 +1,5 @@
 """Changing commands over real SSH: exactly once, found again, refused where another engine or run is ahead."""
 
-from __future__ import annotations
-
 import json
 import threading
 import time

@@ -1,7 +1,5 @@
 """Connecting: strict host keys, logins, sudo, jump hosts, busy servers, dead links."""
 
-from __future__ import annotations
-
 import base64
 import os
 import shutil

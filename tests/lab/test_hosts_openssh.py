@@ -1,7 +1,5 @@
 """The tests with lost connections, and those of sessions and uploads, once more over the system's ssh."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lab import hosts_kit

@@ -1,7 +1,5 @@
 """Large uploads through the system's ``ssh``: what it is trusted with, and that nothing of it is left."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """How soon a dead host is noticed: its cable is pulled while a connection to it is idle."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Uploads over real SSH: complete and proven, or not there at all."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import threading

@@ -1,7 +1,5 @@
 """An ignored check on real etcd. tests/unit/restore/checks/test_ignoring.py has all checks and commands."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """``init`` on the lab, as a responder types it: what it writes restores the lab with no file edited by hand."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """`runbook init` of hosts that were cloned from one template, and of one host that is named twice."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path

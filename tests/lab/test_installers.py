@@ -1,7 +1,5 @@
 """What other installers set up: manifests with their own names, and a load balancer in front of etcd."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

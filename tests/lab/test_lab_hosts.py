@@ -1,7 +1,5 @@
 """What a host offers to who logs in: ssh with strict keys, sudo, crictl, systemctl, kubectl, kubeadm's files."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The stand-in kubelet does what the facts say of the real one."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import time

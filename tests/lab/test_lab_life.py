@@ -1,7 +1,5 @@
 """Up, down, crash, cables: and that nothing is left."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The bootstrap: idempotent, and plain where it cannot go on; what it downloads, every other lab test proves."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

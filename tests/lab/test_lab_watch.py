@@ -1,7 +1,5 @@
 """The stand-ins watch as the real ones do: revisions of the past, the present and the future, and pods by the API."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import pytest

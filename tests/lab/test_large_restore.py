@@ -1,7 +1,5 @@
 """Restores with much data and many workers: what travels, and that the run ends well."""
 
-from __future__ import annotations
-
 import json
 import os
 import zlib

@@ -1,7 +1,5 @@
 """Triage reads a large disk only when its answer depends on the data."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What does not come up after a restore tells why, in the message of the halt: etcd and the API server, on the lab."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -3,8 +3,6 @@
 A client's log of acknowledged writes is the truth, and etcd is asked for it on every member.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

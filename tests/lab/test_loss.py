@@ -1,7 +1,5 @@
 """What a run says that it has lost, compared with what etcd has acknowledged."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

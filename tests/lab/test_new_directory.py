@@ -1,7 +1,5 @@
 """``strategy: new-directory`` with real etcd, mounts and files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Kubernetes judges `snapshot extract`: by its published samples, and by a real API server with a real kubectl."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

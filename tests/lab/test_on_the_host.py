@@ -1,7 +1,5 @@
 """The program that needs no Python, typed on a control plane by a user whose sudo wants a password."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Hosts that other people set up: login environments, and certificates that etcd does not accept from clients."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@ The cases are those of public reports: forms of flags, flags that throw restored
 processes on the ports.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 from collections.abc import Callable, Iterator

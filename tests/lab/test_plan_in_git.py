@@ -1,7 +1,5 @@
 """One plan without a login, a snapshot or a bump serves two restores."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

@@ -4,8 +4,6 @@ One lab walks through the steps, forward and then backward; whatever a step chan
 once it is undone (``walkkit.Walk`` compares). What goes wrong is in ``test_procedure_hosts.py``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """What goes wrong at a step, and hosts that are not as most: on real labs over real SSH. And a few figures."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from dataclasses import replace

@@ -4,8 +4,6 @@ Everything on these hosts but etcd is stopped, so nothing writes. Where a clause
 cluster, its docstring says why; the last tests prove those on real output with one figure changed.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -1,7 +1,5 @@
 """The stand-ins answer as a real kubelet, containerd and API server do; `make real S=questions` asks those."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

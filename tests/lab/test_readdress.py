@@ -1,7 +1,5 @@
 """Control planes boot with other addresses. Triage's plan, or one written by hand, moves the cluster there."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

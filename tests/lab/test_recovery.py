@@ -1,7 +1,5 @@
 """Restores from a member's own data, and to a point in time, as a responder types them."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import shutil

@@ -1,7 +1,5 @@
 """What is found before anything is stopped: exit 3, or 2, or 6, and no host is changed."""
 
-from __future__ import annotations
-
 import os
 import pty
 import subprocess

@@ -1,7 +1,5 @@
 """Hosts have certificates that are not theirs. Triage's plan issues new ones."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

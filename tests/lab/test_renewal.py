@@ -1,7 +1,5 @@
 """A renewal of several hosts, judged by their files, their containers and the API servers."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Repair plans as a person writes them, on one lab that each test leaves whole. etcd is the judge."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The cluster changes between two commands of a repair."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

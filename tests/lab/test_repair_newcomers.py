@@ -1,7 +1,5 @@
 """Hosts that join with nothing, or after a restore that left them out. Each test has a lab of its own."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 

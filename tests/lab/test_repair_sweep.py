@@ -3,8 +3,6 @@
 A client writes all the time through m1. After each kill, m1 must still have a quorum.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Restores on the lab that meet a signal, a lost host or an unusual plan. The usual ones are in `stories/`."""
 
-from __future__ import annotations
-
 import json
 import signal
 import time

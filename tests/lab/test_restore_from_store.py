@@ -1,7 +1,5 @@
 """Whole runs whose snapshot lies encrypted in a store: killed, resumed with the same one, adopted; nothing is left."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

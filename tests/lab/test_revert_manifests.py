@@ -1,7 +1,5 @@
 """Triage finds former manifests in each kind of source, and its plan brings the control plane back."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """`runbook revert` against a real API server and real controllers, which judge the result."""
 
-from __future__ import annotations
-
 import base64
 import json
 import shlex

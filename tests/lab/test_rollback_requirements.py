@@ -1,7 +1,5 @@
 """What would prevent a rollback is said before the restore, and the advice makes the rollback possible."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

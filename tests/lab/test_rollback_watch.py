@@ -4,8 +4,6 @@ The restored cluster has shown revisions to its clients. A watch from a revision
 silent for ever, so the old data must come back above all of them, with the older ones compacted.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The team's plan, run with `--yes`: the ordinary cases pass, and each refusal's printed commands work as typed."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable

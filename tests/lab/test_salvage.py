@@ -1,7 +1,5 @@
 """The only member's disk is damaged, and there is no backup."""
 
-from __future__ import annotations
-
 import base64
 import json
 from pathlib import Path

@@ -3,8 +3,6 @@
 promtool comes from PATH, or from Debian's package prometheus, unpacked below the project's cache directory.
 """
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The first node is wiped, and only that host and an old snapshot are named."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

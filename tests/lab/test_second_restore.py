@@ -1,7 +1,5 @@
 """Two restores in a row, and then the loss of the disk."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """A large cluster behind a VPN: little travels, and nothing twice. RUNBOOK_LINE_MB sets the size of the database."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

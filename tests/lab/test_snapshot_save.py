@@ -1,7 +1,5 @@
 """`runbook snapshot save` and its kin on a real control plane, with everything that goes wrong on the way."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The rendered CronJob, its containers run by hand on a host with a real etcd: saved, proven, stored, pruned."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -4,8 +4,6 @@ The servers of the object stores run in the operator's network, as the program d
 are, and no traffic leaves the lab.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """On lab hosts over SSH: a server is kept, killed members' logs are read, and the winner's data becomes a snapshot."""
 
-from __future__ import annotations
-
 import errno
 import json
 import subprocess

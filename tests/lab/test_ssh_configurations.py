@@ -1,7 +1,5 @@
 """If `ssh HOST` logs in, runbook logs in as the same user: one configuration after the other, against a real sshd."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A dead cluster is restored by somebody who has nothing but an SSH configuration."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The contract of a transport: Fabric, the system's ssh and a local shell do the same, and fail in the same way."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import pty

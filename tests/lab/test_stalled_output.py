@@ -1,7 +1,5 @@
 """Whole runs on the lab whose output nobody reads: the outage is as long as ever, and Ctrl-C is heard."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

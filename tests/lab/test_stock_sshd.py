@@ -1,7 +1,5 @@
 """A plan without ``ssh.user``, against a current OpenSSH with its defaults: passwords, penalties, no key for root."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

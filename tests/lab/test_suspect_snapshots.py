@@ -1,7 +1,5 @@
 """The only control plane loses its data, and the scheduled backup runs before anybody notices."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

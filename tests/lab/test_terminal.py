@@ -1,7 +1,5 @@
 """A restore as a person types it, on a terminal: no long silence, the questions, and the progress of the restore."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

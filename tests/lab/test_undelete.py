@@ -1,7 +1,5 @@
 """`runbook undelete` on the lab: its sources, the copy that outlasts a compaction, and the crash sweep."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Each wait for a person, once on real etcd. tests/unit/operate/test_waits.py crosses them with all changes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

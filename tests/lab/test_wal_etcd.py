@@ -1,7 +1,5 @@
 """The reader of the log, and the snapshot made of old data, on a real etcd's files; no host, only processes."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

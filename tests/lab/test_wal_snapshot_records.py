@@ -3,8 +3,6 @@
 etcd 3.7 starts from the last snapshot record in the log, and panics if it finds no database that is as new.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Some hosts are dead for good: the commands that the checks print, typed as they are, bring the cluster back."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable

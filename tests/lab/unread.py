@@ -1,7 +1,5 @@
 """Commands whose output nobody reads: full pipes of 4 KiB, and a terminal stopped with Ctrl-S."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

@@ -4,8 +4,6 @@ Each test finds the lab where it wants it, and leaves it there; whatever a step 
 once it is undone.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence

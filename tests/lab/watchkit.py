@@ -3,8 +3,6 @@
 The client is in the operator's network and uses nothing of the stand-in kubelet's watch but the reading of a stream.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import time

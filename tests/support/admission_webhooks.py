@@ -1,7 +1,5 @@
 """Admission webhooks as a snapshot stores them."""
 
-from __future__ import annotations
-
 from runbook.hosts.programs.admission import suspend_command
 
 NAME = "check.example.com"

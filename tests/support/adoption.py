@@ -1,7 +1,5 @@
 """Hosts that have copies of a run, and a machine that adopts it."""
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 from collections.abc import Callable, Mapping, Sequence

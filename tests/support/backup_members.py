@@ -1,7 +1,5 @@
 """Hosts that answer the questions of `snapshot save`."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Backup plans for the tests of rendered schedules, and Kubernetes' own schemas to hold what is rendered against."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

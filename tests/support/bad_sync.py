@@ -1,7 +1,5 @@
 """A team's objects on a real API server, and a sync that overwrites them. Nothing here uses runbook's own rules."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What can be wrong on a host, as changes of the healthy answers."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import replace

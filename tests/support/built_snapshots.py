@@ -1,7 +1,5 @@
 """Build a snapshot from members' disks."""
 
-from __future__ import annotations
-
 from runbook.snapshots.etcd_files.format import content
 from tests.support.members import Member
 

@@ -6,8 +6,6 @@ A command is named as it is typed, but without options like ``--name=value``. A 
 its name and its first or last argument.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """The operations' lists of checks, by their names."""
 
-from __future__ import annotations
-
 from runbook.operate.registry import sample_procedures
 from runbook.plan.check import Check
 

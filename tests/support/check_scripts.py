@@ -1,7 +1,5 @@
 """Run a check's shell text in a real shell."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A program on a terminal of its own, which the test closes as a lost SSH session would."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import select

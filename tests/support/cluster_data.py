@@ -1,7 +1,5 @@
 """Snapshots of clusters in every state that matters for their identity."""
 
-from __future__ import annotations
-
 import json
 import time
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Two colleagues who hand a run over by its plan's file, on fake hosts."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

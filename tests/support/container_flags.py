@@ -1,7 +1,5 @@
 """The forms in which a pod can spell the same flags."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """The hosts of ``healthy_cluster`` without a plan, each of which a test can break in its own way."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Mapping, Sequence

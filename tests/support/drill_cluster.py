@@ -1,7 +1,5 @@
 """A real etcd and kube-apiserver that write a snapshot for drills."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

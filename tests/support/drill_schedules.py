@@ -1,7 +1,5 @@
 """The settings of a drill that is scheduled as a pod."""
 
-from __future__ import annotations
-
 from typing import Any
 
 POD: dict[str, Any] = {

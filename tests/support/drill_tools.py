@@ -1,7 +1,5 @@
 """The etcd programs of a drill, some behind a script."""
 
-from __future__ import annotations
-
 from runbook.drill import programs
 from tests.support.drills import Drills
 

@@ -1,7 +1,5 @@
 """A store with snapshots, a drill plan for it, and the command line."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Snapshots with values that are encrypted at rest."""
 
-from __future__ import annotations
-
 ENC = "/etc/kubernetes/enc/config.yaml"
 MOUNT = "    - mountPath: /etc/kubernetes/enc\n      name: enc\n    - mountPath: /etc/ssl/certs"
 VOLUME = "  - hostPath:\n      path: /srv/enc\n    name: enc\n  - hostPath:\n      path: /etc/ssl/certs"

@@ -1,7 +1,5 @@
 """Look at an error without reading its sentences."""
 
-from __future__ import annotations
-
 from runbook.base.errors import LABELS, NextStep, RunbookError
 
 

@@ -1,7 +1,5 @@
 """kubeadm's etcd.yaml, rewritten so that etcd gets the same settings in another way."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import yaml

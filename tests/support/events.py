@@ -1,7 +1,5 @@
 """Check what a command printed with ``--output json`` against the schema of its events."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from functools import cache

@@ -4,8 +4,6 @@
 has the same result for the same commit. ``all`` tries all of them, drawn anew: ``make sweep`` looks for new cases.
 """
 
-from __future__ import annotations
-
 import os
 
 PROFILE = os.environ.get("RUNBOOK_EXAMPLES", "dev")

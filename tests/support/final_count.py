@@ -1,7 +1,5 @@
 """Kill real members, and count what their disks would lose."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from pathlib import Path

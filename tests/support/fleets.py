@@ -1,7 +1,5 @@
 """Inventories, and signed statements of drills that never ran."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The follower on real etcd members on loopback, with a store in a directory."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

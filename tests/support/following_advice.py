@@ -1,7 +1,5 @@
 """Provoke a refusal, and type what it advises."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

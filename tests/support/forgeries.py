@@ -1,7 +1,5 @@
 """Forge the copy of a run on one hostile host."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from typing import Any

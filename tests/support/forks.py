@@ -1,7 +1,5 @@
 """Recorded forks, for tests of what respects them."""
 
-from __future__ import annotations
-
 import time
 
 from runbook.plan.fork import Fork

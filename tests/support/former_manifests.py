@@ -1,7 +1,5 @@
 """Hosts with former manifests, for the checks that judge them."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from dataclasses import replace

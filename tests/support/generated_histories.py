@@ -1,7 +1,5 @@
 """A real etcd that lives through random writes, restores and rollbacks, and says itself what its objects are."""
 
-from __future__ import annotations
-
 import base64
 import itertools
 import shutil

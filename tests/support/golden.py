@@ -4,8 +4,6 @@
 change of wording, run the tests with ``RUNBOOK_RECORD=1`` and read the difference.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import re

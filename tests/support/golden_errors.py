@@ -1,7 +1,5 @@
 """For errors that only their wording tells apart."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

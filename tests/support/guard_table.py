@@ -1,7 +1,5 @@
 """The operations and the groups of guards that each must have."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path

@@ -3,8 +3,6 @@
 The answers are cut from the samples beside this file, so the checks judge what the tools really print.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """The findings of one check on a healthy cluster, after some changes."""
 
-from __future__ import annotations
-
 from runbook.plan.finding import Finding
 from runbook.plan.plan import Plan
 from tests.support.healthy_cluster import Change, findings

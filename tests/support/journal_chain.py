@@ -1,7 +1,5 @@
 """Journals as text, line by line: as an engine writes them, or as somebody else would with a key of their own."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

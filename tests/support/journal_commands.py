@@ -1,7 +1,5 @@
 """Find the starts and ends of commands, and the states of steps, in a run's journal."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from runbook.engine.runs.journal import Line

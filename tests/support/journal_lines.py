@@ -1,7 +1,5 @@
 """Lines of a restore's journal, written by hand."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The sample in k3s's formats, and zips that are wrong in one way each."""
 
-from __future__ import annotations
-
 import io
 import struct
 import zipfile

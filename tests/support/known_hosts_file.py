@@ -1,7 +1,5 @@
 """A fixture: the path of a test's own file of known hosts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Kubeconfigs in a form that only a YAML parser reads, and the kubectl that reads them."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Look for what `runbook snapshot save` has left on a lab's hosts."""
 
-from __future__ import annotations
-
 from runbook.lab import Lab
 from tests.support.patience import eventually
 

@@ -1,7 +1,5 @@
 """Run the checks on the lab's hosts, and read their findings."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shlex

@@ -1,7 +1,5 @@
 """Run `runbook snapshot follow` on the lab, and wait for what it ships."""
 
-from __future__ import annotations
-
 import contextlib
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """An operator who works on any layout of the lab with a generated plan."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from runbook.engine.runs.journal import Line

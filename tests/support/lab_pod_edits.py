@@ -1,7 +1,5 @@
 """Edit the static pods of the lab's hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

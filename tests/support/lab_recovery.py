@@ -1,7 +1,5 @@
 """Kill the lab's etcd, and read the notes of a recovery."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from runbook.lab import Lab

@@ -1,7 +1,5 @@
 """Create and delete an application on the lab, and check that it is back."""
 
-from __future__ import annotations
-
 import json
 
 from tests.lab.real_api import kubectl

@@ -1,7 +1,5 @@
 """Save the lab's snapshots into each kind of store."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

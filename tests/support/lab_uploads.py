@@ -1,7 +1,5 @@
 """Files to upload to the lab's hosts, and what has arrived there."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from pathlib import Path

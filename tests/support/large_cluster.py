@@ -1,7 +1,5 @@
 """What the tests and the benchmark of a large cluster do to a lab."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import shlex

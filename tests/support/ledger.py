@@ -1,7 +1,5 @@
 """A namespace to delete on a real API server, and what kubectl shows of it. Nothing here uses runbook's own rules."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 ``python -m tests.support.lifelike DIRECTORY`` writes a page for each, to be looked at in a browser.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

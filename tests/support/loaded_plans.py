@@ -1,7 +1,5 @@
 """Load plans from text, up to one with every key."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

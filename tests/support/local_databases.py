@@ -1,7 +1,5 @@
 """Read a database of this machine as if it were on a host."""
 
-from __future__ import annotations
-
 import contextlib
 
 from runbook.snapshots.members.recovery.byte_sources import CommandSource

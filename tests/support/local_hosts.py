@@ -1,7 +1,5 @@
 """Hosts whose commands run in a shell on this machine."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Login environments as other people set them up."""
 
-from __future__ import annotations
-
 PKI = "/etc/kubernetes/pki/etcd"
 
 LOGIN = f"""

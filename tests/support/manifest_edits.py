@@ -1,7 +1,5 @@
 """Change a manifest on a fake host during a halt."""
 
-from __future__ import annotations
-
 import hashlib
 
 from tests.support.fake.sessions import RUN

@@ -1,7 +1,5 @@
 """A member list, as a step reads it just before it acts."""
 
-from __future__ import annotations
-
 import json
 
 

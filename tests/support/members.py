@@ -1,7 +1,5 @@
 """Real etcd members on loopback, and snapshots built from their disks."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client

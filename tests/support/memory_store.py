@@ -1,7 +1,5 @@
 """A store in memory, with a clock of its own, and snapshots that are only their sidecars."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime

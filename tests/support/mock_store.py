@@ -3,8 +3,6 @@
 A rule is a function of a request. It returns an answer, or None to let the request pass.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

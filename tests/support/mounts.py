@@ -1,7 +1,5 @@
 """Another /etc/fstab and mount table for the directories of this machine."""
 
-from __future__ import annotations
-
 from runbook.hosts.programs import mounts
 
 

@@ -1,7 +1,5 @@
 """Plans and answers for the checks of a node that changes its address."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

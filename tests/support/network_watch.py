@@ -4,8 +4,6 @@ The tree runs in a network namespace where every address is local. So each packe
 destination. A lab's own namespaces could only get out through an interface in this one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Type `snapshot extract` and `snapshot diff`, and compare objects."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

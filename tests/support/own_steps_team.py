@@ -1,7 +1,5 @@
 """A team whose plan has its own steps, on fake hosts."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

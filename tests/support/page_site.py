@@ -3,8 +3,6 @@
 ``python -m tests.support.page_site DIRECTORY`` writes the page of several runs, to be looked at in a browser.
 """
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Disks of a cluster in which one member was forced into a new cluster."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from dataclasses import dataclass

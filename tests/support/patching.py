@@ -1,7 +1,5 @@
 """Replace a name of the program in every module that has imported it."""
 
-from __future__ import annotations
-
 import functools
 import importlib
 import pkgutil

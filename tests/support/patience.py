@@ -4,8 +4,6 @@ The machines that run these tests differ by a factor of five, and other tests ru
 compared with how long a fixed piece of work takes in the same moment.
 """
 
-from __future__ import annotations
-
 import functools
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Fill a lab's etcd like a large cluster's: many keys of a few KiB, with history. `gzip -1` leaves 0.40 to 0.45."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Volumes, Jobs and CronJobs as etcd stores them, and the edits that a restore chooses for them."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from dataclasses import dataclass, replace

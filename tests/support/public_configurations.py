@@ -1,7 +1,5 @@
 """Set a lab's only member up as an installer or a guide does, and bring it into the state of an incident."""
 
-from __future__ import annotations
-
 import posixpath
 import shlex
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The situations in which the question before a restore is shown."""
 
-from __future__ import annotations
-
 from runbook.hosts.programs.key_listing import LIST_SCRIPT
 from tests.support.healthy_cluster import change_answer, fixed_answer, listing
 

@@ -1,7 +1,5 @@
 """A real etcd member whose files a test reads."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Stop real etcd members, and let triage judge their disks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

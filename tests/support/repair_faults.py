@@ -1,7 +1,5 @@
 """Faults on one host, and the repairs that each must block."""
 
-from __future__ import annotations
-
 from tests.support.healthy_cluster import certificate
 
 OWN = "IP Address:10.0.1.11"

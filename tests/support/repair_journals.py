@@ -1,7 +1,5 @@
 """The history of a repair that has reached a given step."""
 
-from __future__ import annotations
-
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.registry import procedure_for_plan
 from runbook.operate.replay import replay

@@ -1,7 +1,5 @@
 """Kill a repair on the lab at a moment that has not been tried yet."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from runbook.engine.runs.journal import Line

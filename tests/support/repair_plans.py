@@ -1,7 +1,5 @@
 """Repair plans for tests, with the nodes m1, m2 and so on."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from runbook.plan.file import load as planfile

@@ -1,7 +1,5 @@
 """Members' answers, and what the check of a repair's quorum finds in them."""
 
-from __future__ import annotations
-
 import json
 
 from runbook.control_plane.checks.facts.cluster import CLUSTER_VIEW

@@ -1,7 +1,5 @@
 """Write a journal line by line, to replay it."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Check that hostile input costs little time and memory."""
 
-from __future__ import annotations
-
 import time
 import tracemalloc
 from collections.abc import Callable

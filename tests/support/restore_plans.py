@@ -1,7 +1,5 @@
 """A minimal plan that restores a given snapshot."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

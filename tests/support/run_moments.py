@@ -1,7 +1,5 @@
 """The journal and the hosts' records at each moment of a run."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from tests.support.fake.hosts import FaultInjector

@@ -1,7 +1,5 @@
 """Healthy hosts whose etcd holds a given cluster, and plans that restore a given one."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

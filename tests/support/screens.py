@@ -5,8 +5,6 @@ clock that stands still. ``tests/unit/operate/view/test_screens.py`` compares th
 ``tests/unit/operate/view/screens/``: after a wanted change, record them and read the difference.
 """
 
-from __future__ import annotations
-
 import functools
 import io
 from collections.abc import Callable, Mapping, Sequence

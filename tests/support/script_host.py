@@ -1,7 +1,5 @@
 """Run the hosts' scripts in local shells, without SSH."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

@@ -1,7 +1,5 @@
 """The seed of the tests that draw their cases. The gate and the soak set ``RUNBOOK_SEED``; CI always has the same."""
 
-from __future__ import annotations
-
 import os
 import random
 

@@ -1,7 +1,5 @@
 """The series of etcd, as parameters of tests."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.lab import etcdbuild

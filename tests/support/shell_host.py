@@ -1,7 +1,5 @@
 """This machine's shell in the place of a host, for the scripts that read etcd's files. It counts what would travel."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import subprocess

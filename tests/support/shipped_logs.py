@@ -1,7 +1,5 @@
 """A store with sealed snapshots and logs of any age, which a restore really reads. The logs have no writes."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Sequence

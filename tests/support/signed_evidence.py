@@ -1,7 +1,5 @@
 """The signed evidence of a drill."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

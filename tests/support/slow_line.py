@@ -4,8 +4,6 @@ Many kernels for containers lack ``netem``. So a process in the lab's network pa
 has the responder's route to the hosts, and the other is a port of their bridge.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import heapq

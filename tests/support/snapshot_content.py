@@ -1,7 +1,5 @@
 """Crafted snapshots, and plans that restore them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Writes bbolt files as etcd's, small and plain, in every shape."""
 
-from __future__ import annotations
-
 import hashlib
 import struct
 from collections.abc import Iterator, Mapping, Sequence

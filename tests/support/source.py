@@ -1,7 +1,5 @@
 """The program's source code, parsed."""
 
-from __future__ import annotations
-
 import ast
 from functools import cache
 from pathlib import Path

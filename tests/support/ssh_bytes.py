@@ -1,7 +1,5 @@
 """Count the bytes of SSH between the responder's machine and a lab's hosts, without a load balancer's traffic."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import struct

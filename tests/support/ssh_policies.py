@@ -1,7 +1,5 @@
 """SSH client settings as distributions ship them."""
 
-from __future__ import annotations
-
 RED_HAT = """\
 Match final all
  Include {home}/.ssh/policy

@@ -1,7 +1,5 @@
 """The staged snapshot on the fake hosts of a ``FakeDriver``."""
 
-from __future__ import annotations
-
 from unittest import mock
 
 from runbook.engine.executor import Executor

@@ -1,7 +1,5 @@
 """Golden files for texts that depend on the clock, the user or the length of a path."""
 
-from __future__ import annotations
-
 import re
 
 from runbook.engine.runs.directory import user_at_machine

@@ -1,7 +1,5 @@
 """The shell scripts of a restore's steps, whichever package has them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import ModuleType
 

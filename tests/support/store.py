@@ -1,7 +1,5 @@
 """A store in a directory, with snapshots that are really sealed, as ``runbook snapshot save`` leaves them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """Bundles, and the stores that contain them."""
 
-from __future__ import annotations
-
 import base64
 import json
 

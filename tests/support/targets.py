@@ -5,8 +5,6 @@ test on a lab is a long one unless it has the marker ``in_ci``. So is a test wit
 `make release-gate` chooses among the long tests that have the marker ``gate``, and `make soak` draws from the rest.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

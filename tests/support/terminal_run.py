@@ -1,7 +1,5 @@
 """Type a restore on a terminal."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -1,7 +1,5 @@
 """A host, in a real shell, on which etcdctl and etcdutl are looked for."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import dataclass, replace
 from pathlib import Path

@@ -4,8 +4,6 @@
 It exits with 1 if a test failed, or if no test ran.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Plans and answers for the checks of etcd under systemd."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

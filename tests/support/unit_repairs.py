@@ -1,7 +1,5 @@
 """Plans and answers for the checks of a repair on systemd units."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.plan.plan import RepairPlan, RunsAs

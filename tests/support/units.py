@@ -1,7 +1,5 @@
 """What a host answers about its units, and the units of the layouts that people have."""
 
-from __future__ import annotations
-
 import base64
 import fnmatch
 import re

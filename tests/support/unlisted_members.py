@@ -1,7 +1,5 @@
 """The traces of a member that the plan does not list."""
 
-from __future__ import annotations
-
 import json
 
 from runbook.hosts.programs import member_database

@@ -1,7 +1,5 @@
 """A plan that uploads crictl."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.support.healthy_cluster import RUN_INPUTS

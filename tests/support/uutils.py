@@ -4,8 +4,6 @@
 namespace. They are those of Debian's testing release, which run with its own loader and libraries.
 """
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import sys

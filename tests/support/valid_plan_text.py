@@ -1,7 +1,5 @@
 """The text of a valid plan, into which tests put errors."""
 
-from __future__ import annotations
-
 GOOD = """\
 apiVersion: runbook/v1
 kind: EtcdRestore

@@ -1,7 +1,5 @@
 """A cluster that changes while a person waits. The real commands run on fake hosts, with the real checks that age."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace

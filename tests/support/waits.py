@@ -1,7 +1,5 @@
 """The one way in which tests change the program's waits (``runbook/base/waits.py``)."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.base import expiry

@@ -1,7 +1,5 @@
 """Logs of etcd's, written by hand: files of records with the product's own encoder."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from runbook.snapshots.etcd_files.wal import records

@@ -1,7 +1,5 @@
 """A real HTTPS server on this machine as a webhook: with its own CA, and with bad manners if a test wants them."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import socket

@@ -1,7 +1,5 @@
 """Random requests of every kind that changes etcd's data, including many that etcd refuses."""
 
-from __future__ import annotations
-
 import random
 
 from tests.support.members import Json, Member, b64

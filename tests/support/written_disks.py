@@ -1,7 +1,5 @@
 """Members' disks, with logs that are written by hand."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.snapshots.etcd_files.format.position import Peer, Position

@@ -1,7 +1,5 @@
 """Put this process into a time zone. The zones are POSIX rules, so they need no database."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

@@ -1,7 +1,5 @@
 """The benchmark of the commands: its inputs are valid, and its table is fair."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from collections.abc import Callable, Iterator

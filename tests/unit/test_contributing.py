@@ -1,7 +1,5 @@
 """The recipes of docs/dev/recipes.md work. Each test follows one recipe in a copy of the program."""
 
-from __future__ import annotations
-
 import ast
 import json
 import shutil

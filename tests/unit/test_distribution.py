@@ -1,7 +1,5 @@
 """What users install: the wheel and the source archive, built here without a network."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The documents are true: generated pages match the program, links lead somewhere, and commands can be typed."""
 
-from __future__ import annotations
-
 import importlib.util
 import re
 import shlex

@@ -4,8 +4,6 @@ Each script runs in a real shell, on a host where there is something to find. Th
 fails in turn, without output. The script must still give its answer, or fail in a way that is no answer of its own.
 """
 
-from __future__ import annotations
-
 import shutil
 import socket
 import subprocess

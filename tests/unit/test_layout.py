@@ -1,7 +1,5 @@
 """Rules about the shape of the code that no linter holds."""
 
-from __future__ import annotations
-
 import ast
 import re
 import sys

@@ -1,7 +1,5 @@
 """The lock files: all that pyproject.toml asks for, by version and hash, and no word of where it came from."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The commands that developers type: `make help`, plain `pytest`, and the parts of `make test`."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """No code reads one of our own messages: each module that searches for words is listed, with their author."""
 
-from __future__ import annotations
-
 import ast
 import re
 

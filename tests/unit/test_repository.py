@@ -1,7 +1,5 @@
 """What Git and GitHub make of this repository, and of the team's example."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

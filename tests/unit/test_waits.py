@@ -1,7 +1,5 @@
 """On a host nothing waits by the clock: a step of its time would end the wait at once, or never."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What the gate and the soak choose from: the long tests, a sample on other series of etcd, and the real cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

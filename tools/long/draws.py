@@ -1,7 +1,5 @@
 """What a test's markers say about its place in the release gate."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Run parts of the release gate in this checkout, and record each. `make release-gate` calls it in a frozen copy."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -3,8 +3,6 @@
 A test joins a part with the marker ``gate``, which ``docs/dev/testing.md`` describes.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import defaultdict
 from collections.abc import Sequence

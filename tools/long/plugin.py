@@ -1,7 +1,5 @@
 """The part of the gate and the soak inside pytest. It does nothing unless the environment names a job."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -1,7 +1,5 @@
 """Run pieces of the long tests until the budget is spent, each in a session of pytest of its own."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import math

@@ -1,7 +1,5 @@
 """Run long tests that the release gate leaves out, drawn by a seed, until the time is up. Exits with 1 if one fails."""
 
-from __future__ import annotations
-
 import argparse
 import secrets
 import sys

@@ -5,8 +5,6 @@ installation, in which `sys.executable` and `__file__` mean what they always do.
 at each start, into one directory that may have noexec, and would pass its library path on to `ssh`.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

@@ -1,7 +1,5 @@
 """A base snapshot and its log in the store. The store is the follower's only state."""
 
-from __future__ import annotations
-
 import hashlib
 import math
 from collections.abc import Callable, Sequence

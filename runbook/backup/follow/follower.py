@@ -1,7 +1,5 @@
 """One round of following: ship what is new, change the member if necessary, and take a new base when one is due."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import time

@@ -1,7 +1,5 @@
 """Everything that the follower asks of a host. All of it only reads."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -1,7 +1,5 @@
 """Notice that the follower's plan has changed. The follower runs for months, and nobody remembers to restart it."""
 
-from __future__ import annotations
-
 from runbook.backup.signing import load_key_for_log
 from runbook.base.errors import RunbookError, UsageError
 from runbook.hosts.connecting import find_missing_login_files

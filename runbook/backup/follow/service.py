@@ -1,7 +1,5 @@
 """The follower's loop, with its metrics and its pruning."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import time

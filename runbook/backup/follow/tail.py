@@ -1,7 +1,5 @@
 """Read the growing end of a member's log, and hand out only entries that no new leader can replace."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 

@@ -9,8 +9,6 @@ node_exporter on the timer's machine, and those of kube-state-metrics about the 
 has no series, so one more rule fires if both sources are missing.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Names, times and faults that all renderings of a schedule share, derived from the backup plan."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from urllib.parse import unquote

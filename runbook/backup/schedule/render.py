@@ -3,8 +3,6 @@
 For a cluster: a ConfigMap, a CronJob and a PrometheusRule. For a machine outside it: a systemd timer and service.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Literal

@@ -3,8 +3,6 @@
 The services run as the present user, with this installation and these keys, which `snapshot save` has just tried.
 """
 
-from __future__ import annotations
-
 import os
 import pwd
 from collections.abc import Iterator, Mapping

@@ -6,8 +6,6 @@ container environments are masked entirely (``blocks``). Names, addresses, paths
 are needed for troubleshooting.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from dataclasses import dataclass

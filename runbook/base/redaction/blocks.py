@@ -3,8 +3,6 @@
 One pass over the lines, without parsing: a host's output may be half a file, or YAML within a log.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Patterns for secrets: by form, anywhere in a text; and by name, on one line."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 import re

@@ -1,7 +1,5 @@
 """Remove secrets from a person's input."""
 
-from __future__ import annotations
-
 import re
 
 _SECRET = re.compile(

@@ -1,7 +1,5 @@
 """Test a restore, and write signed evidence."""
 
-from __future__ import annotations
-
 import click
 
 from runbook.cli.error_advice import AdvisingGroup

@@ -1,7 +1,5 @@
 """Copy kube-apiserver from a host."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

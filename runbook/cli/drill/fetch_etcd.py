@@ -1,7 +1,5 @@
 """Copy etcd and its tools from a host."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

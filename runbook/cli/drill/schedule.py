@@ -1,7 +1,5 @@
 """Print a CronJob or a timer for a drill plan."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

@@ -1,7 +1,5 @@
 """Verify and list the evidence of drills."""
 
-from __future__ import annotations
-
 import click
 
 from runbook.cli.error_advice import AdvisingGroup

@@ -1,7 +1,5 @@
 """List the drills in a store."""
 
-from __future__ import annotations
-
 import click
 
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, SIGNERS

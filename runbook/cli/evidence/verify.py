@@ -1,7 +1,5 @@
 """Verify the signed evidence of drills."""
 
-from __future__ import annotations
-
 import click
 
 from runbook.cli.error_advice import add_advice

@@ -1,7 +1,5 @@
 """Drill many clusters, and report on them."""
 
-from __future__ import annotations
-
 import click
 
 from runbook.cli.error_advice import AdvisingGroup

@@ -1,7 +1,5 @@
 """Drill the clusters of an inventory."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

@@ -1,7 +1,5 @@
 """What these verbs share: their options, and how they run the clusters and print the result."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Show which clusters are proven restorable."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Print a CronJob that drills all clusters."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

@@ -1,7 +1,5 @@
 """Check the snapshots without restoring them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

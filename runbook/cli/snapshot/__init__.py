@@ -1,7 +1,5 @@
 """Take, verify, store and find snapshots."""
 
-from __future__ import annotations
-
 import signal
 from typing import Any
 

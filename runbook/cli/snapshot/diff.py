@@ -1,7 +1,5 @@
 """Compare snapshots, or one with its cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

@@ -1,7 +1,5 @@
 """Print objects of a snapshot as YAML."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

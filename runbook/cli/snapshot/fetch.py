@@ -1,7 +1,5 @@
 """Download a stored snapshot as a plain file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

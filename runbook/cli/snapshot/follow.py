@@ -1,7 +1,5 @@
 """Ship etcd's log to the store continuously."""
 
-from __future__ import annotations
-
 import click
 
 from runbook.backup.arguments import load_plan_argument

@@ -1,7 +1,5 @@
 """Show what a store can restore."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from functools import partial
 

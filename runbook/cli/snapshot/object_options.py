@@ -1,7 +1,5 @@
 """What ``extract`` and ``diff`` share: their options, their sources and their output."""
 
-from __future__ import annotations
-
 import codecs
 import contextlib
 import itertools

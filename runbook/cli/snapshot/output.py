@@ -1,7 +1,5 @@
 """What these verbs print, and which store they mean."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Delete old snapshots from a store."""
 
-from __future__ import annotations
-
 import click
 
 from runbook.backup.pruning import prune as prune_store

@@ -1,7 +1,5 @@
 """Verify a snapshot file and store it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

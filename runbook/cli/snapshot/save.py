@@ -1,7 +1,5 @@
 """Take a snapshot from a member and store it."""
 
-from __future__ import annotations
-
 import json
 import sys
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Print a CronJob or a timer for a backup plan."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Check that a snapshot is intact."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

@@ -4,8 +4,6 @@ The driver of ``runbook.control_plane.facts.collecting`` puts the questions. Col
 trips, and no question is put twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple

@@ -3,8 +3,6 @@
 A restore stops and starts everything. A repair must not be refused for a fault of something that it leaves alone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from runbook.plan import repair_order

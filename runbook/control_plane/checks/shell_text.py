@@ -1,7 +1,5 @@
 """Which scripts and programs a plan's shell text starts, as far as that can be seen without a shell."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -7,8 +7,6 @@ before a write is acknowledged. So the earlier silence stands only if no member'
 Otherwise the question is put again, with its whole time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The base classes of checks that need more than a fixed list of commands. A check may inherit several of them."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

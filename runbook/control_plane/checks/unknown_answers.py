@@ -4,8 +4,6 @@ A guard that does not know blocks. The advice is always a way out: a longer time
 result that runbook does not recognise can also be ignored, because it may be one more way to say that a server is down.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 

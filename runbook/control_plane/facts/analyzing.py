@@ -1,7 +1,5 @@
 """Run the analyzers, and put the problems in the order in which a responder should read them. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, lru_cache

@@ -1,7 +1,5 @@
 """A cause is a row of the catalogue. A problem is a cause that was seen."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """What is wrong with a host's certificates, and how to mend it. Triage, ``init`` and the checks weigh it. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

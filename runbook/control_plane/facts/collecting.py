@@ -3,8 +3,6 @@
 It asks all hosts at once. The collectors' questions share the round trips, and no collector can end the survey.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import IntEnum, auto

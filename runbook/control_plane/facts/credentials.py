@@ -1,7 +1,5 @@
 """Which certificates, keys and kubeconfigs a host should have: those that its settings name, and kubeadm's. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

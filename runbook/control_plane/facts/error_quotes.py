@@ -1,7 +1,5 @@
 """How the facts quote the error of a request."""
 
-from __future__ import annotations
-
 import contextlib
 
 from runbook.base.text import listed, printable

@@ -1,7 +1,5 @@
 """Why a service has ended, and whether that still counts. Pure."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts import logs
 from runbook.control_plane.facts.cause import LogKind
 from runbook.control_plane.facts.causes.exits import CONTROLLER_FAILS, DEPENDENCY_WAS_DOWN, UNKNOWN

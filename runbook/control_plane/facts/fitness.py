@@ -1,7 +1,5 @@
 """Whether a host's services would start again: the part of the survey that ``init`` and the checks of a plan use."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.analyzers.kubelet import daemons, static_pod_path
 from runbook.control_plane.facts.analyzers.services import failing_services
 from runbook.control_plane.facts.analyzing import analyze

@@ -1,7 +1,5 @@
 """Search a log for the causes of the catalogue, so that such a cause needs nothing but its row. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """How each host starts its etcd, and what that says of itself, before any disk is read. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 Today's facts take the same way if the ranking does not have the copy in question.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.control_plane.facts.records.etcd import ClusterFacts, MemberDataState

@@ -1,7 +1,5 @@
 """Find the control planes that have another address than their settings or the member list. Pure."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A client that waits for a dead server gives up by itself. If the host must end a
 slow to run it, and only then is its load read. So a healthy cluster is asked nothing more.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections.abc import Iterable

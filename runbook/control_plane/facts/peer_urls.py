@@ -3,8 +3,6 @@
 A member takes its peer URLs from its settings only at its first start. The others call it at the listed ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum, auto

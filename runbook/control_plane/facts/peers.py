@@ -1,7 +1,5 @@
 """Connections to the members' peer ports: the question, its answer, and which failures count. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Whether ``reissueCertificates`` can help a host. Triage and the repair's check ask the same. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Mapping
 

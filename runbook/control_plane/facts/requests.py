@@ -1,7 +1,5 @@
 """What the collectors share that send requests: how long to wait, whom to ask, and why a tool had no answer."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 

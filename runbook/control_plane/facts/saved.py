@@ -1,7 +1,5 @@
 """The file of facts, from which triage can decide again without a connection."""
 
-from __future__ import annotations
-
 import functools
 from dataclasses import replace
 from datetime import UTC, datetime

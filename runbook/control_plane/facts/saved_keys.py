@@ -1,7 +1,5 @@
 """The keys of ``facts.json``. They stay when a field is renamed, so that saved facts still open."""
 
-from __future__ import annotations
-
 from runbook.base.plain_data import Form, Forms
 from runbook.control_plane.facts.records import (
     Facts,

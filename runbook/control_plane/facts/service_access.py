@@ -1,7 +1,5 @@
 """What a service's user may not open, and the commands that give it access. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What is wrong with a service's manifest or unit, whatever its process does. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator

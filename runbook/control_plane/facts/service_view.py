@@ -1,7 +1,5 @@
 """One service with its host, as the analyzers of its configuration and of its process see it. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace

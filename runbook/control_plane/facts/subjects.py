@@ -1,7 +1,5 @@
 """Find the causes, collectors and analyzers of all subjects, so that a new one needs no entry in a list."""
 
-from __future__ import annotations
-
 import functools
 import importlib
 import pkgutil

@@ -1,7 +1,5 @@
 """Find out whether the login to a host goes to a virtual IP, which the host may lose in the middle of a run."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Ask a host whether a service's user can use what the service opens at its start."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """What steps and repairs need from whatever runs a host's services."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

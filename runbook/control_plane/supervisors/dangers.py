@@ -1,7 +1,5 @@
 """Settings of etcd that endanger restored data, under any supervisor."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from runbook.hosts.programs.host_config import Setting, is_true

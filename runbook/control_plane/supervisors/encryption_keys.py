@@ -1,7 +1,5 @@
 """The keys for encryption at rest, as the hosts' API servers have them. They stay in memory."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Collection
 

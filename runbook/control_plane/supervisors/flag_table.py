@@ -3,8 +3,6 @@
 That is its variables, its configuration file, and its command line if the program is out of reach.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """Let the etcd of a service's next start judge its own command line, without starting it."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

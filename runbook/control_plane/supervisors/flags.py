@@ -6,8 +6,6 @@ both are set. With a configuration file, it ignores all other flags and all vari
 ``pflag`` (Kubernetes: ``component-base/cli/flag``). Ambiguous cases are reported, never guessed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ etcd logs in JSON, one entry per line. The reason for its end is in an entry of 
 format, ``E0409 14:03:00.000000 …``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

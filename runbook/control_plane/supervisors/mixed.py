@@ -1,7 +1,5 @@
 """A host with two supervisors: etcd is a unit, and the control plane's services are static pods."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """What a supervisor sees of a service, as plain data. Lines from logs are masked. Times are in seconds."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum

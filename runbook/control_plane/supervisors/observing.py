@@ -1,7 +1,5 @@
 """The parts of looking at a service that all supervisors share."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -3,8 +3,6 @@
 The supervisors are imported when one is asked for: `status` and `report` need the steps, but none of their commands.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.control_plane.supervisors.base import DataMovingSupervisor, EditingSupervisor, Supervisor

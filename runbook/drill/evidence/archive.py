@@ -1,7 +1,5 @@
 """The files of a drill's evidence, and how they reach the store."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """``runbook evidence``: verify statements against the auditor's own list of keys, and list those in a store."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor

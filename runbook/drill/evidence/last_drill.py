@@ -1,7 +1,5 @@
 """Find the newest evidence in a store by its name."""
 
-from __future__ import annotations
-
 import functools
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """A statement's predicate for people, as Markdown and as one HTML page."""
 
-from __future__ import annotations
-
 import re
 from importlib import resources
 from typing import NamedTuple

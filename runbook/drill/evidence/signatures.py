@@ -1,7 +1,5 @@
 """The key that signs evidence, the check of a signature, and the DSSE envelope."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

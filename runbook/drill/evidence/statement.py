@@ -1,7 +1,5 @@
 """The result of a drill as an in-toto Statement v1, with the predicate test-result and further fields of our own."""
 
-from __future__ import annotations
-
 import hashlib
 import platform
 import secrets

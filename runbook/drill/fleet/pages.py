@@ -1,7 +1,5 @@
 """The results of a fleet for people: one table, as text or as one HTML page."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """Drill or verify many clusters. Each gets a new process, so memory stays flat and a crash affects one cluster."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import pickle

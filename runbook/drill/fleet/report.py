@@ -1,7 +1,5 @@
 """``runbook fleet report``: the state of each cluster. A file name decides what is read, never what is proven."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace

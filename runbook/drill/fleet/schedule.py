@@ -1,7 +1,5 @@
 """``runbook fleet schedule``: render a CronJob with one index for each cluster, and the objects that confine it."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from dataclasses import asdict

@@ -1,7 +1,5 @@
 """The process that drills or verifies one cluster. It reads its task from standard input, and prints one result."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

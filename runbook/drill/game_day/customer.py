@@ -1,7 +1,5 @@
 """A client that writes to the lab's cluster, and knows what must be there. Use it in the lab's network only."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import itertools

@@ -3,8 +3,6 @@
 The desk is one more host of the lab. So it has the lab's network only, and its files and processes end with the lab.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The faults of a game day. Each is of a kind that tests/lab/faults covers, and each can be repaired from the desk."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

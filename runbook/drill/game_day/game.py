@@ -1,7 +1,5 @@
 """``runbook drill --game-day``, from the store to the score sheet."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import subprocess

@@ -1,7 +1,5 @@
 """Cause the fault, watch the cluster, and record what the player does."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -1,7 +1,5 @@
 """The score sheet of a game day. docs/drills.md describes each field."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from runbook.base.text import duration

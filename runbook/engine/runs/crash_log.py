@@ -1,7 +1,5 @@
 """The report about a crash of this program: what a developer needs to find the bug, without secrets."""
 
-from __future__ import annotations
-
 import platform
 import secrets
 import sys

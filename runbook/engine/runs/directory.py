@@ -1,7 +1,5 @@
 """Runs on the responder's machine: one directory per run, with its journal, plan and lock."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import getpass

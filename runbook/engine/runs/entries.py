@@ -4,8 +4,6 @@ An adopted journal is from a host, and a later release may add to it. So an unkn
 missing or of another type has its default. An event without a class here is a plain :class:`Entry`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime

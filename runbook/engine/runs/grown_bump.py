@@ -1,7 +1,5 @@
 """The revision bump of a plan that names none, as a run's checks have journalled it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.engine.runs.entries import CheckResult

@@ -9,8 +9,6 @@ killed engine may have started it only there. All other keys only add caution: i
 a rollback asks for consent.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ describes the unsigned journals. A crash may leave a torn last line, which is dr
 an error.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import itertools

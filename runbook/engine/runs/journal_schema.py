@@ -3,8 +3,6 @@
 An unknown event may contain anything, so that an older program can read a newer journal.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Callable, Mapping

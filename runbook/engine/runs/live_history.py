@@ -1,7 +1,5 @@
 """The state of a run whose journal grows: each line is applied once, however often the state is asked for."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ read them and approved their digest (``resume --approve-local DIGEST``). A step 
 responder's with the same commands approves them too (``adopt PLAN``, ``resume --plan``).
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Sequence

@@ -17,8 +17,6 @@ Other journals lack what later releases record. Their readers take it as unknown
 - Up to 0.10.0, a late rollback has no steps that edit objects (``protects``).
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Mapping
 from dataclasses import replace

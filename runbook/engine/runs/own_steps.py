@@ -1,7 +1,5 @@
 """What the journal knows of a plan's own steps. Unlike other steps, they belong to the run, and to no generation."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any

@@ -4,8 +4,6 @@ Several builds may have the same version, and some runs need the program that st
 are not used: the package there may be somebody else's.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Replay a journal: each event changes the state of the run (:class:`runbook.engine.runs.run_history.RunHistory`)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ The copies are updated before each action on a host, and at the end of each engi
 step that an engine may have been in. The hosts themselves record the commands of that step.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 from runbook.base.debug_log import logger

@@ -1,7 +1,5 @@
 """The state of a run as its journal tells it: its steps, the outage times, the responder's consent."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime

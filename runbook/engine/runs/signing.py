@@ -7,8 +7,6 @@ private key never leaves the responder's machine.
 ``cryptography`` is imported on first use: ``--help`` and ``validate`` do not need it.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

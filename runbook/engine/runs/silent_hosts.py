@@ -3,8 +3,6 @@
 The journal does not have this: it changes from one moment to the next, and nothing depends on it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import threading

@@ -1,7 +1,5 @@
 """The files below a run's ``steps/``: one for each attempt of a plan's own command on each host."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterable

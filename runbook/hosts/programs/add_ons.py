@@ -1,7 +1,5 @@
 """Recognise the add-ons that need attention in a restore: kube-proxy, network plugins, GitOps and autoscalers."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Write new addresses, and perhaps a new endpoint, into a cluster's settings. Pure; functions raise ParseError."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Admission webhooks that refuse writes while they do not answer, and the command that suspends them. Pure."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The keys under which API servers announce their addresses in etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 

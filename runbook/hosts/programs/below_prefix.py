@@ -3,8 +3,6 @@
 The usual place is asked first. Only if it has nothing does a sequel look further.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from runbook.base.shell import Script, load

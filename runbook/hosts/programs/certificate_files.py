@@ -1,7 +1,5 @@
 """Read a host's certificates, keys and kubeconfigs. Private keys never leave their host."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from datetime import UTC, datetime
 

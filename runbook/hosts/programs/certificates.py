@@ -1,7 +1,5 @@
 """Certificates, parsed from the PEM text of a host's files. This program never reads private keys."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Sequence

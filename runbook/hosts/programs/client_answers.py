@@ -4,8 +4,6 @@ A dead cluster must stay restorable, so each error that one causes belongs here.
 with 1, 2 or 128 for such errors, and a Go program that crashes also ends with 2.
 """
 
-from __future__ import annotations
-
 import re
 
 from runbook.plan.known_answers import KnownAnswers

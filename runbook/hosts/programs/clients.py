@@ -3,8 +3,6 @@
 None uses the load balancer in front of the API servers, which is down when they are.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

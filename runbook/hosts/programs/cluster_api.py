@@ -1,7 +1,5 @@
 """Cluster API's Cluster, which its controllers name on each Node. While it is paused, they replace no Machine."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

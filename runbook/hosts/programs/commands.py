@@ -1,7 +1,5 @@
 """The building blocks of the steps' commands and probes: shell scripts, judges and paths."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

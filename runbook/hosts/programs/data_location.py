@@ -4,8 +4,6 @@ It is not if its disk is not mounted, if etcd's container does not get it, or if
 The data then looks lost or empty although it may be whole, and new data would land in the wrong place.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, replace
 

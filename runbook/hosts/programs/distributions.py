@@ -1,7 +1,5 @@
 """The distributions of Kubernetes that runbook cannot restore, and the signs that they leave on a host."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ Members with the same data have the same revision at the same applied index, and
 Unlike a hash, this needs no revision that all of them still have, and costs nothing.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Each returns typed, frozen data, and raises only :class:`ParseError`, with a tex
 those of etcd 3.5 to 3.7; ``tests/support/samples`` has real output of known versions.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Mapping

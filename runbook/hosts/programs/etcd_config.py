@@ -5,8 +5,6 @@ are ignored (etcd: ``configFromFile`` in ``server/embed/config.go``). That JSON 
 differ only in case, the last in that order counts, wherever it is in the file, unless it is null.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

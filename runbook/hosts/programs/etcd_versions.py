@@ -25,8 +25,6 @@ Sources: etcd's CHANGELOG-3.5.md and CHANGELOG-3.6.md, kubeadm's ``etcd/local.go
 etcd's ``membership/cluster.go``; tested with 3.5.16, 3.6.16 and 3.7.5.
 """
 
-from __future__ import annotations
-
 Version = tuple[int, int, int]
 
 OLDEST = (3, 5, 0)

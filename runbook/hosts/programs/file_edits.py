@@ -1,7 +1,5 @@
 """Edit a host's file inside a step: the host shows it, a parser on this machine edits it, and the host replaces it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from runbook.base.shell import load

@@ -3,8 +3,6 @@
 This is what the checks, ``init``, triage and the backups know about a host. Only a supervisor reads the files.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Shell functions that parse YAML on the host: for files with keys, and for scripts that need the value at once."""
 
-from __future__ import annotations
-
 from runbook.base.shell import load
 
 IN_YAML_SCRIPT = load(__file__, "in_yaml")

@@ -9,8 +9,6 @@ keeps the ID and in time passes any revision. The UID of the namespace kube-syst
 that namespace, none lets it be deleted, and a restore keeps it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """What a server of k3s or RKE2 says about itself: enough to write down its vendor's restore."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable
 from dataclasses import dataclass

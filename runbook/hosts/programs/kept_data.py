@@ -1,7 +1,5 @@
 """Find and remove what `finish` has kept on a host, from the markers alone, so that no journal is needed."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable

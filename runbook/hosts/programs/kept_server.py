@@ -1,7 +1,5 @@
 """The etcd server binary that a run keeps on each host for a rollback: its path and its version."""
 
-from __future__ import annotations
-
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
 from runbook.hosts.programs import etcd

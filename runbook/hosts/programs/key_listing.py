@@ -4,8 +4,6 @@ Used to find out what a restore would lose (``checks.preflight.data_loss``), and
 is being taken (``backup.save``).
 """
 
-from __future__ import annotations
-
 import base64
 import re
 import zlib

@@ -1,7 +1,5 @@
 """The certificates that kubeadm issues on a control plane: the one list for the checks, triage and the renewal."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import dataclass
 from urllib.parse import urlsplit

@@ -3,8 +3,6 @@
 Source: Kubernetes' cmd/kubeadm/app/phases. The keys lack the API server's prefix.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 

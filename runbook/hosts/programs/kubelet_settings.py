@@ -1,7 +1,5 @@
 """How a host's kubelet is set up: the one reading for the first look at a host, and for the survey."""
 
-from __future__ import annotations
-
 from runbook.base.shell import Script, load
 
 _READ = load(__file__, "kubelet_settings")

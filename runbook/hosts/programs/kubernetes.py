@@ -1,7 +1,5 @@
 """Pure parsers for kubectl's output."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field

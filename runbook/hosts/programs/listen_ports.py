@@ -1,7 +1,5 @@
 """Find a port on which etcd's own settings make it listen twice, so that it cannot start. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import combinations
 from typing import NamedTuple

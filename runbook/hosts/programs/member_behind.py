@@ -1,7 +1,5 @@
 """Ask which etcd member answers at a client URL, which may be that of a load balancer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 

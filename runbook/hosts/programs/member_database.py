@@ -1,7 +1,5 @@
 """The members in a member's database, read from its file on the host, whether etcd runs or not."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from runbook.base.shell import load

@@ -1,7 +1,5 @@
 """Ask a host's own etcd member about itself and its cluster, before a run has staged any tool."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.hosts.programs import clients

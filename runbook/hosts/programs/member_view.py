@@ -4,8 +4,6 @@ Each judge returns "" if all is well, else the problem. The verification during 
 them. :func:`bind_judge` also reports answers that cannot be parsed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 
 from runbook.base import untrusted

@@ -1,7 +1,5 @@
 """Compare etcd's member list and hashes with a repair plan. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from runbook.base.text import listed

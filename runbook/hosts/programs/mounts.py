@@ -1,7 +1,5 @@
 """Disks that a host's /etc/fstab or mount units name, and that are not mounted."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 import signal

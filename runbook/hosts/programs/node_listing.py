@@ -1,7 +1,5 @@
 """List all Nodes and their Leases, so that little travels: a whole Node has 10 to 40 KB, most of it names of images."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass, replace
 

@@ -4,8 +4,6 @@ Every command that stops etcd passes :func:`saving_first`. Backups, repairs and 
 :func:`asking_for_snapshot` before they wait for a snapshot.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.base.shell import HIDDEN_DIRECTORIES, Script, load

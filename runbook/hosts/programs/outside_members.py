@@ -8,8 +8,6 @@ A caller makes a :class:`OutsiderSearch` for each host, runs its questions there
 :func:`find_outsiders`.
 """
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 from collections.abc import Collection, Iterable, Iterator, Sequence

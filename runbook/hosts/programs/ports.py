@@ -1,7 +1,5 @@
 """Probes for the ports of etcd and the API server on a host."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

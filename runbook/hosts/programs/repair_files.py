@@ -1,7 +1,5 @@
 """What the checks and the steps of a repair both know about a host's files."""
 
-from __future__ import annotations
-
 import posixpath
 
 from runbook.base.pasting import format_command

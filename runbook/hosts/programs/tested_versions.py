@@ -1,7 +1,5 @@
 """The newest Kubernetes and etcd that runbook's tests run on."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

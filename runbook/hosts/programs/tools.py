@@ -3,8 +3,6 @@
 A question before the run uses them where they lie, and changes nothing. A run gathers them in its own directory.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 Root, the login and the owner of etcd's data count as privileged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ They are POSIX sh (dash, bash, BusyBox ash) and constant: values from a plan are
 ``set --``, which ``remote_script`` puts before them.
 """
 
-from __future__ import annotations
-
 from runbook.base.shell import load
 
 CIPHER = load(__file__, "CIPHER")

@@ -1,7 +1,5 @@
 """Start the demo's three hosts, talk to them, and remove them."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

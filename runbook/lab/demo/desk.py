@@ -1,7 +1,5 @@
 """Where the demo types its commands: a directory that is also their home, with none of the user's settings."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

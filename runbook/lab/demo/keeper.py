@@ -4,8 +4,6 @@ Each line of its input has the options of a process to start. The input ends whe
 keeper then ends what it has started, and removes the directory.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Whether this machine can carry the demo's hosts, in which directory, and as which user."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import platform

@@ -1,7 +1,5 @@
 """Find or download etcd and kubectl: from PATH, from Debian's signed packages, or from their own releases."""
 
-from __future__ import annotations
-
 import hashlib
 import http.client
 import os

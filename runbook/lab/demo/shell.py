@@ -2,8 +2,6 @@
 
 # ruff: noqa: TID251 - what is quoted here is executed, not printed
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

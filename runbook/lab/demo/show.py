@@ -1,7 +1,5 @@
 """Tell the story where this machine allows it, and give the offline tour elsewhere."""
 
-from __future__ import annotations
-
 import tempfile
 from dataclasses import asdict
 from pathlib import Path

@@ -4,8 +4,6 @@ A server takes one key, and runs commands. It has no password, terminal, forward
 often missing, and would start the user's own login shell.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

@@ -1,7 +1,5 @@
 """The story: an accident, a restore that is killed and resumed, and its rollback. It acts on data, never on wording."""
 
-from __future__ import annotations
-
 import base64
 import json
 import signal

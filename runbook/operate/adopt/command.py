@@ -1,7 +1,5 @@
 """``runbook adopt``: take over a run on this machine and report the result."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

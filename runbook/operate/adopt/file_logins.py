@@ -1,7 +1,5 @@
 """``adopt PLAN``: the run keeps its own plan, but reaches hosts and webhooks as the responder's file says."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from runbook.base.errors import NextStep, UsageError

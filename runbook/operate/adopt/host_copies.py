@@ -3,8 +3,6 @@
 Read-only. ``journal_choice`` chooses the journal to continue with; ``runs.host_records`` evaluates the commands.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping, Sequence

@@ -9,8 +9,6 @@ Among genuine journals, the one with the newest engine that most hosts accepted 
 that appears only in a journal does not count, because every refused engine raises its own epoch.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence

@@ -3,8 +3,6 @@
 Only ``--local`` makes one so. The plan comes from a host, and must never send commands to this machine by itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Which run a plan's file means for ``status``, ``resume`` and ``rollback``: the hosts decide. This only reads."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections import Counter

@@ -1,7 +1,5 @@
 """Select the run for ``resume PLAN`` and ``rollback PLAN``: the one that the hosts have, if it is this machine's."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from pathlib import Path

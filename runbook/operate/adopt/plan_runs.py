@@ -3,8 +3,6 @@
 This changes nothing. Only the hosts in the responder's file are asked, whatever a host's copy of the plan names.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass

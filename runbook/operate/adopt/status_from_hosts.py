@@ -3,8 +3,6 @@
 Nothing is written on a host or into a journal. An empty file on this machine tells `runs` of a takeover.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 import time

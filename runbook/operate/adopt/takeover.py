@@ -1,7 +1,5 @@
 """``runbook adopt``: from a plan, or the hosts on the command line, to a run's directory on this machine."""
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The advice that is handed to the engine."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base.errors import ClosingSentences

@@ -1,7 +1,5 @@
 """What a run's state means for the cluster, as text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Findings of the checks, for people and programs: equal findings are merged, with all their hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -3,8 +3,6 @@
 While a host is locked, other problems on the hosts mean nothing: they may be that run's work.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from runbook.base import formats

@@ -1,7 +1,5 @@
 """What the state of a restore on new machines means, and what to type next. From the journal alone."""
 
-from __future__ import annotations
-
 from runbook.base.errors import NextStep
 from runbook.base.text import format_timestamp
 from runbook.engine.runs.run_history import RunHistory

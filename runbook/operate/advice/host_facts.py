@@ -1,7 +1,5 @@
 """The state of each host according to the journal: confirmed facts, their time, and the latest problem."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Which checks a responder may ignore, the command that ignores them, and the entries that are not needed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from runbook.base.errors import NextStep, UsageError

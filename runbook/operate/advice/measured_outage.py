@@ -1,7 +1,5 @@
 """What delays a restore, from the snapshot's size and the measured line. No time comes from another cluster."""
 
-from __future__ import annotations
-
 from runbook.base.text import duration, size
 
 SMALL_SNAPSHOT_BYTES = 32 << 20

@@ -1,7 +1,5 @@
 """The three closing sentences of every error: current state, meaning for the cluster, next commands."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path

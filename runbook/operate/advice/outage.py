@@ -1,7 +1,5 @@
 """Describe whether the cluster serves, and how long the outage lasted, from the journal alone."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from runbook.base.clock import seconds_between

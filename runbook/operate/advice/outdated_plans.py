@@ -4,8 +4,6 @@ The run writes an updated copy of each such plan into its own directory. A perso
 plans belong to the team, and are usually in Git.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What to tell of a plan's own steps: where each stands, the ways past one, and the work that is left by hand."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.errors import ClosingSentences, NextStep, Unverified

@@ -1,7 +1,5 @@
 """The commands that lead past blocking checks: with another source that a check offers, or by ignoring the checks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.base.errors import NextStep

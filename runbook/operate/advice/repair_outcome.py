@@ -1,7 +1,5 @@
 """What a repair's verification has found, from the journal."""
 
-from __future__ import annotations
-
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate import before_the_run
 from runbook.plan.finding import CLUSTER_DOWN, Finding

@@ -1,7 +1,5 @@
 """What the state of a repair means for the cluster, and what to type next. No host is asked."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The commands that make sense for a run in its current state, likeliest first."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Ask a person before a run goes on that has waited before its outage. No engine has started yet."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import closing

@@ -4,8 +4,6 @@ All first checks run once. If that was before the run was created, their step re
 lock. ``last_look.py`` has the rule by which they are repeated before the outage.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What a rollback that restores puts at stake: the difference between the data in place and the data that returns."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

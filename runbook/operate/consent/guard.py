@@ -1,7 +1,5 @@
 """The guard before data is given up: take the last look, apply the rule of consent, and journal its decision."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial

@@ -6,8 +6,6 @@ wait repeats the predictions too. A check is left out if it says why its answer 
 reads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

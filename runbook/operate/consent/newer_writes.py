@@ -4,8 +4,6 @@ The cluster may come back while the run prepares. So the members' logs are read 
 cluster that serves, and once more before the swap, when no etcd runs that could take another write.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base.errors import Halted

@@ -1,7 +1,5 @@
 """The consent of one command: what its responder has accepted, and the questions that lead there."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 

@@ -7,8 +7,6 @@ failed question and an unfinished stop are no sign. For a cluster that was down,
 stop begins, because that cluster may recover and fail again before the stop is proven.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 

@@ -4,8 +4,6 @@ Invariant: no outage begins over data or a serving cluster that nobody has accep
 writes only after a wait. Whoever restores a serving cluster has accepted the loss of its writes up to the outage.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum, auto
 

@@ -4,8 +4,6 @@ A restore begins a new write-ahead log. The log that it has replaced is in the r
 store if it was shipped. The store also has what etcd has purged from the beginning of its log.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections.abc import Sequence

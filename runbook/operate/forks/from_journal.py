@@ -1,7 +1,5 @@
 """The forks that a run has made, according to its journal."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

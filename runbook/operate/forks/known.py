@@ -1,7 +1,5 @@
 """Find the forks of a cluster that its store may not know: in this machine's runs, and in the hosts' records."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace

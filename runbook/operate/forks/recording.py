@@ -3,8 +3,6 @@
 This happens after the outage, in other threads and over connections of their own. No failure changes the run's outcome.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from concurrent.futures import Future, wait

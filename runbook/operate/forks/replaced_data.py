@@ -3,8 +3,6 @@
 That data is on the hosts until `runbook finish`. The store keeps as much of it as was saved or shipped.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace

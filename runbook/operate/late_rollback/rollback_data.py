@@ -1,7 +1,5 @@
 """The data that a rollback restores: choose its host and the end of its log, and determine the revision above all."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Choose the host whose set-aside data a rollback restores: by the one election, and with a verified database."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace

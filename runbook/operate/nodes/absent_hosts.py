@@ -1,7 +1,5 @@
 """Which hosts a run does without. Unlike a restore, a repair needs only those on which it has steps."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 from dataclasses import replace

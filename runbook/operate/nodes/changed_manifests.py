@@ -4,8 +4,6 @@ Steps and probes compare each manifest with the run's saved copy, and stop if th
 never parked and put back. The responder either puts the saved copy back or accepts the changed file.
 """
 
-from __future__ import annotations
-
 import base64
 import difflib
 import hashlib

@@ -1,7 +1,5 @@
 """Workers that did not work before the run: they hold nothing up, and their steps are work by hand."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Whether the scripts of a plan's local steps are in the directory in which those steps start."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """On which hosts an own step acts now, and which of its hosts are absent."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from runbook.engine.run_handle import RunHandle

@@ -1,7 +1,5 @@
 """What a responder may decide about a plan's own steps: ``--pause-at``, ``--skip-step``, and corrected commands."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 

@@ -1,7 +1,5 @@
 """Bring the output of an own step's commands into their files on this machine."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Carry out and undo a plan's own steps, behind the same state machine as every other step."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path

@@ -5,8 +5,6 @@ the content, the digest of ``preview --check`` covers that too, and can be compa
 That digest also records if no cluster served, or no host had data. There are few such records, so all are tried.
 """
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 from datetime import UTC, datetime

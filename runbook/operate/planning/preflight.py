@@ -1,7 +1,5 @@
 """``preview --check``: all read-only checks on all hosts, the verdict, and the error for blocking findings."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from collections.abc import Sequence

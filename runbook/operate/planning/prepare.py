@@ -1,7 +1,5 @@
 """Prepare a restore: which snapshot, its checksum, the nodes that take part, and the digest of all it would do."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 The journal records these values at the start of a run, and they must not change during the run.
 """
 
-from __future__ import annotations
-
 import hashlib
 import sys
 from collections.abc import Callable, Sequence

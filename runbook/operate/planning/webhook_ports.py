@@ -1,7 +1,5 @@
 """The dry run tries the port of each webhook. A run does not, because a webhook never delays it."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """After a refused run, ``rollback PLAN`` must not take an earlier restore back, as ``run || rollback`` would."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A plan's file in the place of a run's ID: how it is read, and which runs are its own."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Select the run for a command: by ID, by an unambiguous prefix, by its plan, or the only one that fits."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Find out where a restore's approved snapshot still is: in its source file, or staged on hosts. This only reads."""
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Take a brief look at whether a store still has the snapshot that a run has staged. Nothing is downloaded."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The rule that no refusal and no rollback removes the last copy of the approved snapshot."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

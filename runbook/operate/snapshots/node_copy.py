@@ -1,7 +1,5 @@
 """Pass a node's snapshot on to the others through one copy on this machine. That node copies it from its own disk."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ Meanwhile a check may refuse, the responder may decline, or the run may halt. On
 ``before-delete:`` may mean a later deletion by now.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Load the keys that decrypt a snapshot. They come from this machine's files, and are never written anywhere."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass, field
 from pathlib import Path

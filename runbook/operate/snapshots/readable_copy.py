@@ -1,7 +1,5 @@
 """Fetch or build the snapshot that a restore would use, only to read objects from it."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Build a plan's snapshot from a write-ahead log. From then on, it is treated like a downloaded snapshot."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from dataclasses import replace

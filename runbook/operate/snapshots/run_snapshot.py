@@ -1,7 +1,5 @@
 """Open the snapshot of a run for reading, once the hosts have it."""
 
-from __future__ import annotations
-
 import contextlib
 from typing import IO
 

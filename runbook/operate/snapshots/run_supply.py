@@ -4,8 +4,6 @@ The journal records the chosen snapshot at the start of a run, so that a later e
 the same one.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from dataclasses import replace

@@ -3,8 +3,6 @@
 No plain file is left here: the copy has no name and ends with this process (``base.scratch``).
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Find the snapshot in a store that a plan names, or that its selector means now."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 from datetime import UTC, datetime

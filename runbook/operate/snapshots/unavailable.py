@@ -1,7 +1,5 @@
 """The error for a snapshot that cannot be had, and how the errors of stores and recoveries become one."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 

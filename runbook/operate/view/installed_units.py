@@ -1,7 +1,5 @@
 """Units of systemd: the values for their files, and which plan the installed ones belong to."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

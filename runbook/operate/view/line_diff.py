@@ -5,8 +5,6 @@ more edits is first cut at the lines that occur once on each side, as in a patie
 may not be the shortest.
 """
 
-from __future__ import annotations
-
 import bisect
 import itertools
 from collections import Counter

@@ -4,8 +4,6 @@ The emitter gets its events from here. ``yaml.dump`` would first build a tree of
 every key and value again, which takes several times as long as the emitter.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

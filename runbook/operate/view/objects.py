@@ -1,7 +1,5 @@
 """The output of ``snapshot extract`` and ``snapshot diff``."""
 
-from __future__ import annotations
-
 import functools
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The list of `runbook runs`: a table, or a short paragraph for each run if the terminal is too narrow for that."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The state of a run, the last known state of each host, the active engine, and the next commands."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any

@@ -4,8 +4,6 @@
 None, the line is left out, together with the comment above it.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """Gauges with the label ``cluster``, in a file for node_exporter's textfile collector."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Mapping

@@ -3,8 +3,6 @@
 The markers on the hosts say what that is. A closed run has no directory on a host, and so there is no engine to start.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Close this machine's record of a run that a colleague has taken over and finished."""
 
-from __future__ import annotations
-
 import contextlib
 
 from runbook.base.errors import RunbookError

@@ -4,8 +4,6 @@ The first checks saw a cluster that went on writing, or none at all. The old dat
 the restored cluster is verified, over connections of its own. The outage is over by then.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections.abc import Mapping, Sequence

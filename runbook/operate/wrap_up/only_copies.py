@@ -4,8 +4,6 @@ A directory with etcd's data is deleted only if :func:`judge_directories` has ev
 one stays on its host, also one of which the journal knows nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.engine.runs.run_history import RunHistory

@@ -1,7 +1,5 @@
 """After a restore on the survivors, write the repair plan that adds the other control planes again."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path, PurePosixPath
 from typing import Any

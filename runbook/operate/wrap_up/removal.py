@@ -1,7 +1,5 @@
 """Remove what a run left on the hosts. That may be the last copy of the data, so each host must serve without it."""
 
-from __future__ import annotations
-
 import posixpath
 import sys
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Ask the hosts whether other data has taken the place of the data that a run has left. This only reads."""
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 from dataclasses import replace

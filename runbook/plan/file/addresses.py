@@ -1,7 +1,5 @@
 """The rules for ``readdress`` and ``spec.endpoint``, in a repair and in a restore."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.plan.file.problems import KeyPath, quote_value

@@ -3,8 +3,6 @@
 The hosts are checked and built like those of a restore plan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Build the frozen dataclasses from a plan's values. Nothing here can fail: all values have been checked before."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Checks for the characters in a single word of a plan."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Read ``host: user@name:port`` as ``host``, ``ssh.user`` and ``ssh.port``, so that no rule knows two forms."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from typing import Any

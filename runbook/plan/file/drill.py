@@ -1,7 +1,5 @@
 """Drill plans (``kind: EtcdDrill``): checks beyond the schema, and conversion to dataclasses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Inventories (``kind: Fleet``). Each cluster becomes a drill plan, and the rules for drill plans apply to it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path

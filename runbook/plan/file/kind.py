@@ -1,7 +1,5 @@
 """Decide which schema a plan is checked against. With the wrong one, nearly every key would be an error."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path

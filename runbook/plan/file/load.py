@@ -5,8 +5,6 @@ All errors are reported at once, each with line and column. ``load`` returns the
 snapshot exists. Only ``validate(…, check_secrets=True)`` reads more than the plan file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import replace
 from pathlib import Path

@@ -3,8 +3,6 @@
 As in ``formats``, a check returns None for a valid value, otherwise an error text that follows the value.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from urllib.parse import unquote, urlsplit

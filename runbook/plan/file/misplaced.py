@@ -1,7 +1,5 @@
 """The error for a restore plan that was given to a command which checks backups."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from runbook.base import typed_command

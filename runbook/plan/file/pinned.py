@@ -1,7 +1,5 @@
 """Find differences between two plans that a resume may not change, by the keys of the plan file."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import fields, is_dataclass
 from typing import Any

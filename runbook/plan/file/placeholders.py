@@ -1,7 +1,5 @@
 """Recognise a source that is valid as a file's name, but was meant as something else, such as a pattern or a store."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """The point in time in ``spec.snapshot.from``: it must be the same for preview, run and resume, on any machine."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 

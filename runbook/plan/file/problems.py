@@ -1,7 +1,5 @@
 """Problems in a plan, with their positions: one per line, in the format of compiler errors."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The rules of a repair plan that its schema cannot express."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import product
 

@@ -3,8 +3,6 @@
 A check skips values that already have an error. So each mistake is reported once, and all mistakes at the same time.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Collection, Iterable, Iterator

@@ -1,7 +1,5 @@
 """The structure of a plan: its JSON Schema, the types of scalars, and schema errors in plain words."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Collection, Iterator, Mapping

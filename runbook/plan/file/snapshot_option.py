@@ -1,7 +1,5 @@
 """``--snapshot SOURCE``: today's source for a plan that has waited in a repository."""
 
-from __future__ import annotations
-
 import os
 from datetime import UTC, datetime
 from pathlib import Path

@@ -3,8 +3,6 @@
 Plans and command lines both pass through here, so a path means the same in every command.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The rules for ``spec.etcd`` and ``spec.controlPlane``: refuse what no supervisor can do."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.plan.file import addresses

@@ -1,7 +1,5 @@
 """Find the quotes and dashes that a wiki or a chat has put in place of plain ones. A shell takes them for letters."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ A check returns None for a valid value, otherwise an error text that follows the
 safe in command lines, URLs, file names and etcd's ``--initial-cluster``.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Callable

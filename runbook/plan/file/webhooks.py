@@ -1,7 +1,5 @@
 """Find the URLs, headers and routing keys of a plan's webhooks on this machine. No message contains a part of one."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping

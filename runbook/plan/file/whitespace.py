@@ -1,7 +1,5 @@
 """Find characters that look like spaces and are none: from an editor's tab key, a wiki, or a chat."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Write YAML: keys in their given order, short lists on one line, and comments above keys and behind values."""
 
-from __future__ import annotations
-
 import json
 import re
 import textwrap

@@ -6,8 +6,6 @@ schema decides their types. The tree is built from parser events, with limits fo
 that deep nesting and aliases cannot exhaust the process.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field

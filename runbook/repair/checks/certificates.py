@@ -1,7 +1,5 @@
 """Check that the other members will accept a member's certificates, and that new ones come from the cluster's CAs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Check that a fence stops only wrong data, that no other entry lifts one, and that the virtual IP has left."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Check the manifests that a plan puts back, and show how they differ from the present ones."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace

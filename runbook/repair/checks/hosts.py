@@ -1,7 +1,5 @@
 """Check that each host has what its repair needs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Check, before its old member is removed, that a newcomer can hold the cluster's data, and get kubeadm's files."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

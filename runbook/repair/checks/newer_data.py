@@ -1,7 +1,5 @@
 """Check that a host which joins or leaves has no newer data than the cluster, as it may after a fork or a restore."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

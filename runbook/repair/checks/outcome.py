@@ -1,7 +1,5 @@
 """After a repair, check that it has worked. It may leave an alarm that it has found, but raise none."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 

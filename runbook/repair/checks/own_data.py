@@ -1,7 +1,5 @@
 """Check the data on which a member is started: it must be its own, and its write-ahead log must be whole."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple

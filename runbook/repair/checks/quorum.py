@@ -1,7 +1,5 @@
 """Check that a repair is safe for the cluster as a whole: its quorum, and the data that stays."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """After NOSPACE was cleared, say how much of etcd's quota is left."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Check that a repair can edit etcd's unit, and say which of its files change."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

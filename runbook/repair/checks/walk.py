@@ -1,7 +1,5 @@
 """Apply a plan's repairs to etcd's member list on paper, and say what etcd would refuse or what would hurt. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 

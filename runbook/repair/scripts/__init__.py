@@ -1,7 +1,5 @@
 """The shell scripts of the repairs. As those of a restore, each can be run again after an interruption at any point."""
 
-from __future__ import annotations
-
 from runbook.base.shell import HIDDEN_DIRECTORIES, Script, load, load_folder
 from runbook.hosts.programs.file_edits import REPLACE_FILE
 from runbook.hosts.programs.repair_files import CERTIFICATES

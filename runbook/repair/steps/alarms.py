@@ -1,7 +1,5 @@
 """The steps that clear an alarm of etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import cast
 

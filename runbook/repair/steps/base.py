@@ -1,7 +1,5 @@
 """What the steps of all repairs share: they belong to one entry of ``spec.repair``, and act on few hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """Commands and probes that talk to etcd during a repair, through the host's own member."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 
 from runbook.base.text import listed

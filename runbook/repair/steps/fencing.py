@@ -1,7 +1,5 @@
 """The steps that fence a host with the wrong data, and that lift the fence."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.control_plane.supervisors import fence

@@ -1,7 +1,5 @@
 """Commands for the data of a host under repair."""
 
-from __future__ import annotations
-
 from runbook.hosts.programs import repair_files
 from runbook.hosts.programs.commands import guarded, script
 from runbook.plan.hidden_directories import HiddenDirectory, repair_tag

@@ -1,7 +1,5 @@
 """The order of the steps that remove, replace and add members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.plan import repair_order

@@ -4,8 +4,6 @@ A member is removed before its etcd is stopped. The voters that serve are counte
 promotion, however long the run was halted before. A newcomer joins as a learner, which cannot cost the quorum.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.control_plane.supervisors import fence

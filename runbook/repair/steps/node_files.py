@@ -1,7 +1,5 @@
 """Give a blank host its files again. For a host that has them, all of this does nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

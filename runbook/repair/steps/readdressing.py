@@ -4,8 +4,6 @@ The member list changes first: a member that is far behind gets its data only at
 lone member has nobody to ask, so it starts with its new flags, and then changes the list itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.base.ip_versions import loopback_for, with_port

@@ -1,7 +1,5 @@
 """The step that keeps a recent deletion reversible while a repair lets the API server compact."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.hosts.programs.commands import path_in_run_dir, script

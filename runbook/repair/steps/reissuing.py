@@ -1,7 +1,5 @@
 """The steps that give a host new keys and certificates, and restart what uses them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial, reduce
 

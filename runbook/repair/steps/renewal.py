@@ -1,7 +1,5 @@
 """The steps that renew certificates, and restart what uses them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ The pods are stopped before their manifests change. Left to itself, a kubelet wi
 old pod, or needs minutes to start the new one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

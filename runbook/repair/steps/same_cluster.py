@@ -5,8 +5,6 @@ once. So each member notes its cluster at the start; ``runbook.hosts.programs.id
 kube-system.
 """
 
-from __future__ import annotations
-
 import base64
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The steps that start what is stopped."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.control_plane.supervisors.registry import editor, editors, supervisor

@@ -1,7 +1,5 @@
 """Commands and probes for running services: etcd, the API servers, the kubelets."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Commands and probes for the data: the snapshot's figures, the restored data, and the swap."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

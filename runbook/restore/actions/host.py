@@ -1,7 +1,5 @@
 """Commands and probes for a run's lock, directory and files on a host."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.base import formats

@@ -4,8 +4,6 @@ Each line can be repeated, and does nothing if its work is done. After that, a r
 continues from there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base.pasting import comment, format_command, format_word

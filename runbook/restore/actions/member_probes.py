@@ -8,8 +8,6 @@ first host asks for the hashes: the answers do not depend on the asking host, an
 prolong the outage.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from runbook.base.untrusted import parse_digits

@@ -1,7 +1,5 @@
 """The commands and probes that ``strategy: new-directory`` adds to the restore and the swap. ``swap`` adds none."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.control_plane.supervisors.registry import mover

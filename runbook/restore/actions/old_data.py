@@ -1,7 +1,5 @@
 """Commands and probes to restore data that was set aside: its log, its snapshot, and the cluster's last revision."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.hosts.programs import kept_server

@@ -1,7 +1,5 @@
 """The read-only questions that show whether somebody has revived the cluster during an outage."""
 
-from __future__ import annotations
-
 from runbook.hosts.programs.commands import script
 from runbook.plan import data_directories
 from runbook.plan.procedure import OutageQuestions

@@ -1,7 +1,5 @@
 """Clear the alarms that come back with a snapshot: etcd keeps them in its database."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.hosts.programs import clients

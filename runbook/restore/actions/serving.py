@@ -3,8 +3,6 @@
 Read-only. After a "no", `finish` keeps everything: it might remove the last good copy of the data.
 """
 
-from __future__ import annotations
-
 from runbook.control_plane.supervisors.registry import supervisor
 from runbook.hosts.programs import etcd, member_view
 from runbook.hosts.programs.clients import etcdctl

@@ -1,7 +1,5 @@
 """Commands and probes to make a snapshot of old data, and to keep an etcd server that can do so later."""
 
-from __future__ import annotations
-
 from runbook.control_plane.supervisors.registry import supervisor
 from runbook.hosts.programs.commands import script, script_probe
 from runbook.hosts.programs.kept_server import server_path

@@ -1,7 +1,5 @@
 """Read what the choice of edits needs, and make that choice. Every dry run, restore and rollback does it here."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """The finding by which a check reports a hazard."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -4,8 +4,6 @@ Source: the vendors' manuals, and k3s's ``pkg/cli/server/server.go``, ``pkg/clus
 ``pkg/etcd/etcd.go``. One command differs from the manuals: the other servers' ``db`` is moved, not deleted.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The scripts that a plan runs on the responder's machine: where they start, and whether they are there."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

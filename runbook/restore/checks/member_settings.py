@@ -1,7 +1,5 @@
 """Compare the settings of a member with the plan, whichever supervisor runs it."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Iterator, Sequence
 

@@ -4,8 +4,6 @@ A check must not pass without an answer: lost answers block, and so does a failu
 ran out of time is asked again. If it still has no answer, a guard blocks, and any other check warns.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

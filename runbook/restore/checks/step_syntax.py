@@ -1,7 +1,5 @@
 """Find a broken command in a plan's own steps before it runs, with the shell that will run it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 

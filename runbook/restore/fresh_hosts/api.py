@@ -1,7 +1,5 @@
 """Run a script that changes objects through an API server which has just started."""
 
-from __future__ import annotations
-
 from runbook.base.shell import load
 from runbook.control_plane.supervisors.kubeadm.capture import API_REQUEST_SECONDS
 from runbook.hosts.programs import clients

@@ -1,7 +1,5 @@
 """The procedure of a restore on new machines."""
 
-from __future__ import annotations
-
 from runbook.control_plane.supervisors.kubeadm import new_machine
 from runbook.plan.procedure import Procedure
 from runbook.plan.services import ETCD

@@ -1,7 +1,5 @@
 """Notice that the restored data exceeds etcd's quota. etcd raises NOSPACE only at the first write."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 

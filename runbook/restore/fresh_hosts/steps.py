@@ -1,7 +1,5 @@
 """The steps of a restore on new machines. There is nothing to stop, so a rollback only undoes them in reverse order."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What a host does when addresses change: in its files, and in the cluster's ConfigMaps."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 

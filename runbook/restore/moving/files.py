@@ -1,7 +1,5 @@
 """Edit a set of files for the new addresses, and take that back. The first version of each changed file is kept."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 from collections.abc import Callable, Mapping

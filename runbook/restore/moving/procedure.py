@@ -1,7 +1,5 @@
 """The procedure of a restore on hosts whose addresses have changed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.restore.moving.steps import ROLLBACK_STEPS, STEPS

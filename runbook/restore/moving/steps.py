@@ -4,8 +4,6 @@ The peer URLs are in etcd's data, and only a quorum can change them. So if most 
 a new member list. A rollback that restores the old data leaves the hosts at their new addresses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.control_plane.supervisors.registry import supervisor

@@ -10,8 +10,6 @@ ignores its files and flushes every file system, so one hung mount would stall t
 fdatasync(2) does the same as fsync(2), and every file is followed by its directory.
 """
 
-from __future__ import annotations
-
 from runbook.base.shell import load, load_folder
 from runbook.hosts.programs import kept_server
 from runbook.restore import file_digest

@@ -6,8 +6,6 @@ order. A single node uses the same procedure. Commands and probes are defined in
 (``data.swap`` in ``data.py``), the cross-member proof in ``proof.py``, the shell scripts in ``scripts/``.
 """
 
-from __future__ import annotations
-
 from runbook.plan.step import Step
 from runbook.restore.steps.outage import OUTAGE
 from runbook.restore.steps.prepare import PREPARE

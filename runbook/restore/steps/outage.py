@@ -1,7 +1,5 @@
 """Outage: stop all, swap all, start all."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

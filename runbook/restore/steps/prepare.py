@@ -1,7 +1,5 @@
 """Prepare: everything that is slow or may fail, while the old cluster still serves and is not touched."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.control_plane.supervisors.registry import supervisor

@@ -1,7 +1,5 @@
 """Protect: edit the restored objects that would do harm. If there is nothing to edit, no host is asked anything."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cache

@@ -1,7 +1,5 @@
 """The same steps for a cluster in which etcd is a unit of systemd. Little more than their descriptions differs."""
 
-from __future__ import annotations
-
 from runbook.plan.step import Step
 from runbook.restore.steps import outage, prepare, verify
 

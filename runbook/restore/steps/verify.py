@@ -1,7 +1,5 @@
 """Verify: check that the restored cluster works."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.plan.check import CheckList, CheckStep

@@ -1,7 +1,5 @@
 """A change: the writes that one tool has made at about one time."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent

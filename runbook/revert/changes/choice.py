@@ -1,7 +1,5 @@
 """Choose the changes that `runbook revert --change` names, and the one for which `history` prints it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ The log does not name a writer. A value shows its field managers, each with the 
 no value, so only the deleted object's last value says anything, and only if the log still has that value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from enum import Enum, auto
 from functools import lru_cache

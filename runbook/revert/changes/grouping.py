@@ -4,8 +4,6 @@ A write joins a change only on evidence. Two changes where one was made are a nu
 made lets a revert undo somebody else's work.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections import defaultdict
 from collections.abc import Iterable

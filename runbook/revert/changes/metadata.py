@@ -3,8 +3,6 @@
 The numbers of the fields are those of k8s.io/apimachinery's meta/v1/generated.proto.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Mapping

@@ -5,8 +5,6 @@ It may first delete its oldest records. An uninstall begins with an update of th
 all records. Source: pkg/action and pkg/storage of Helm 3 and 4.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """After an undelete, compare the objects with their source, and wait until they work."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Before the question, say what comes back, what does not, and what is in the way."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence

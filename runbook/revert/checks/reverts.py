@@ -1,7 +1,5 @@
 """Before a revert, test its requests in a dry run. Afterwards, compare the updated objects with their source."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

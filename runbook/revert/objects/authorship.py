@@ -1,7 +1,5 @@
 """Tell what people have deployed in a custom resource from what a controller has recorded there. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Recognise the settings with which a responder stops a controller from repeating a mistake. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.hosts.programs import add_ons

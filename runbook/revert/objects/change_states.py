@@ -4,8 +4,6 @@ Others write to the same objects while Helm waits, for example, and also between
 are the same in both states, so a revert does not take them back.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Which deletion is meant, if an object was deleted more than once. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Look at the cluster through one host's kubectl, and parse what it prints."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """What counts as the content of an object, and the request that takes a change to it back. Pure."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Its stored form is a line of JSON, followed by the values, each compressed by itself.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """What runbook may advise somebody to delete. No advice names an object whose deletion takes data along."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 

@@ -3,8 +3,6 @@
 Every update passes :func:`find_protected_fields`, whether it belongs to a revert or to a rollback.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.plan import note_ids

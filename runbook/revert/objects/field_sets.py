@@ -4,8 +4,6 @@ The format is FieldsV1 in Kubernetes' API reference. In its tree, `f:` names a f
 keys, and `v:` a member of a set. A node is managed itself if it is empty, or if it has the child `.`.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator

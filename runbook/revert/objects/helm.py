@@ -3,8 +3,6 @@
 Sources, in Helm's repository: pkg/storage/driver (the format), and ``prepareRollback`` in pkg/action/rollback.go.
 """
 
-from __future__ import annotations
-
 import base64
 import copy
 import gzip

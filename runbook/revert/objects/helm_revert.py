@@ -3,8 +3,6 @@
 Helm's next upgrade reuses the values of the deployed revision. So a revert of the objects alone would not last.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

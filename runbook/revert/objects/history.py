@@ -1,7 +1,5 @@
 """The deletions that etcd still remembers: when each began, what had caused it, and what has outlived it."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """What is known about an object that is to be created again or updated, without its content."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ It has Secrets, so it is encrypted with a key that only root on a control plane 
 objects is in a plain record, which has only their names.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

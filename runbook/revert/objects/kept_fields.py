@@ -1,7 +1,5 @@
 """The notes that name the fields which a revert does not put back."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

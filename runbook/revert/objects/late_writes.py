@@ -1,7 +1,5 @@
 """What was written after a deletion began, and went with it. A finalizer may hold an owner for minutes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Usually the replaced data continues the restored data. But after a restore that 
 replaces data that is older than what it serves.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from runbook.snapshots.etcd_files.objects.index import Index

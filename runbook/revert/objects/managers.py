@@ -3,8 +3,6 @@
 An API server makes the creator the manager of every field. So they need a patch of their own, as in Velero.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator

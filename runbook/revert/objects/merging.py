@@ -3,8 +3,6 @@
 This knows nothing of Kubernetes' kinds. The caller says which lists have keys, and which fields stay as they are.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -7,8 +7,6 @@ A revert's copy of 0.10.0 is a parcel too, and is named after its exact selectio
 ``path``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import zlib

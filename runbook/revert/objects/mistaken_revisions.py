@@ -1,7 +1,5 @@
 """Which revisions of a StatefulSet came with a mistake. A revert deletes no pod of any other revision."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Choose from saved deletions what a run creates, and turn that into a parcel."""
 
-from __future__ import annotations
-
 import copy
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence

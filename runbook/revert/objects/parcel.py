@@ -24,8 +24,6 @@ kubectl cannot set it either, APPLIED is `inside`, and the whole object is sent 
 The lines of a Helm record end with a further WORD. That is the new revision, before which the record is not superseded.
 """
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

@@ -1,7 +1,5 @@
 """Read the objects of a source. What this machine cannot decrypt or decode, the API server may still have."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 One accident, such as `helm uninstall` or `kubectl delete -f`, deletes objects that no owner ties together.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Send the requests of a revert to the API server as a dry run, which tests validation and admission."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from collections.abc import Iterator, Mapping, Sequence

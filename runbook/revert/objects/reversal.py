@@ -1,7 +1,5 @@
 """Which objects a revert updates, which it creates, and which it must leave alone."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import defaultdict
 from collections.abc import Callable, Container, Sequence

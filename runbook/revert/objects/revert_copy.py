@@ -4,8 +4,6 @@ The states have every selected object, so any narrower selection can be merged a
 form is a line of JSON, followed by the parcel and by the states, each in the stored form of a deletion.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass, field

@@ -1,7 +1,5 @@
 """Turn what a revert has selected into a parcel, with the notes that the responder must read."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import list_briefly, listed

@@ -1,7 +1,5 @@
 """Who brings an object back. It is left to its controller only if that makes the same again. Pure."""
 
-from __future__ import annotations
-
 from runbook.revert.objects.item import JOB, POD, STATEFUL_SET, controller_of, kind_with_group
 from runbook.snapshots.etcd_files.format.object_names import kind_of
 from runbook.snapshots.etcd_files.objects import controlled

@@ -3,8 +3,6 @@
 Sources, below Kubernetes' pkg/controller: statefulset (``updateStatefulSet``) and daemon (``rollingUpdate``).
 """
 
-from __future__ import annotations
-
 import copy
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """What each look at the cluster lists. A step that concerns no object asks the API server nothing."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from enum import StrEnum

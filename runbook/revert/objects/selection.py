@@ -3,8 +3,6 @@
 Sources, below Kubernetes' pkg/controller: garbagecollector (``attemptToDeleteItem``) and namespace/deletion.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator

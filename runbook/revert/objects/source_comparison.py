@@ -1,7 +1,5 @@
 """Compare the cluster with what was lost. Each object is back, was made anew, differs, or is missing."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """What the undo deletes, and when it must not. Kubernetes deletes more than it is asked to. Pure."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta

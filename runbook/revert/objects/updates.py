@@ -1,7 +1,5 @@
 """Which updates of a revert are left to do or to undo, from a look at the objects. Pure."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

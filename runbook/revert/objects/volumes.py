@@ -1,7 +1,5 @@
 """What has become of the volume of a deleted claim, and of the claim of a deleted volume. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from enum import Enum, auto
 

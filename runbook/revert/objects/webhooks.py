@@ -3,8 +3,6 @@
 The advised command leaves an annotation. So a later run finds the webhook too, as after a declined question.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.hosts.programs.admission import format_policy_patch

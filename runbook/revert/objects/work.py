@@ -1,7 +1,5 @@
 """What is left to do in each step, from a look at the cluster. A step is done when nothing is left. Pure."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections import defaultdict

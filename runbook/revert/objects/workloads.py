@@ -4,8 +4,6 @@ Under ``OrderedReady``, a StatefulSet's controller replaces no pod while one is 
 is ``processReplica`` in Kubernetes' pkg/controller/statefulset/stateful_set_control.go.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 The places are the backups of the team's plan, those on the hosts, and the data that restores have replaced.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ The numbers are looked up in the logs that `history` reads, so that both command
 would show more about a deleted object, and would have forgotten how a long change began.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Sequence
 from dataclasses import replace

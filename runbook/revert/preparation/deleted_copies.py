@@ -1,7 +1,5 @@
 """What becomes of the saved copies after a run. A copy goes early only if the cluster shows all its objects."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Collection, Iterable, Iterator, Sequence

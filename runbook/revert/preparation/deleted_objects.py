@@ -1,7 +1,5 @@
 """Secure the objects of an undelete before anything else, because etcd's next compaction drops them."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

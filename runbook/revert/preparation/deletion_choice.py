@@ -1,7 +1,5 @@
 """Save every deletion that a plan's entries lead to, and then choose among these and the copies of earlier commands."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Open the sources of an undelete, each once, and take the deletions of an object from them."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Read the states that a revert compares, from its sources or from a saved copy, and build its parcel."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

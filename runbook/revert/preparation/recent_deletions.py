@@ -1,7 +1,5 @@
 """Save and name what else a namespace has lost lately, because the responder may miss it only after the compaction."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 

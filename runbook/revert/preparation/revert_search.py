@@ -1,7 +1,5 @@
 """Try one source after the other, until one has the states that a revert compares."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """List the sources that may have the state to which a revert goes back, in the order in which to try them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Save what a revert has selected, and find it again, because etcd's next compaction drops the earlier states."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, fields

@@ -1,7 +1,5 @@
 """List the writes of `runbook history` one by one, as a table or as JSON, and say how far back they reach."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 

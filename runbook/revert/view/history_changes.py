@@ -1,7 +1,5 @@
 """The usual screen of `runbook history`: one line for each change."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Select the writes that `runbook history` is asked for, and say why there are none."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The fields that a revert changes: the first ones for the question, and all for the dry run. Secrets are masked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import batched, islice
 

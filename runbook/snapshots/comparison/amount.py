@@ -4,8 +4,6 @@ The three classes share no attribute. So code cannot read a number before it has
 unknown loss cannot be mistaken for zero.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any

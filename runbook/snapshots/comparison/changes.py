@@ -3,8 +3,6 @@
 The dry run, the questions and the counts after a restore or a rollback differ only in where they read the two sides.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Sequence
 from dataclasses import dataclass
 

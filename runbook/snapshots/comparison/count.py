@@ -3,8 +3,6 @@
 An adopted journal is from a host, so each field may have any form.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

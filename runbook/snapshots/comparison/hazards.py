@@ -5,8 +5,6 @@ Each hazard is one rule, with its row before the run and its task afterwards. To
 yield ``runbook.restore.checks.hazard_findings.warn_of_hazard``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass

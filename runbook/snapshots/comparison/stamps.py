@@ -1,7 +1,5 @@
 """What a comparison knows of a key, which keys count, and how the keys of two databases are related."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping
 from typing import NamedTuple
 

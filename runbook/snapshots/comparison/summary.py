@@ -1,7 +1,5 @@
 """The result of a comparison as plain data of a limited size, for findings and journals, and in words."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any

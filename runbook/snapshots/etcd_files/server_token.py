@@ -5,8 +5,6 @@ password. Source: k3s's ``pkg/cluster/encrypt.go`` and ``storage.go``, and ``pkg
 same code. No message contains a part of the token or of its hash.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Tell a cluster that is in use from one that was only installed, by the keys of its objects. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from runbook.hosts.programs.identity import is_automatic, is_kubeadm_config, is_workload

@@ -5,8 +5,6 @@ declares must be below :data:`MAX_UNPACKED_BYTES` and fit the database's own fir
 at all.
 """
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import io

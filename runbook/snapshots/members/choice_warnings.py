@@ -1,7 +1,5 @@
 """Warn if the snapshot that a URL selects is suspect, or is not the newest data in its store."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime

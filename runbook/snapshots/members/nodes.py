@@ -1,7 +1,5 @@
 """Read the Nodes in a snapshot or a member's database."""
 
-from __future__ import annotations
-
 from typing import IO
 
 from runbook.base.untrusted import Untrusted

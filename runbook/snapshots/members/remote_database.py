@@ -1,7 +1,5 @@
 """Read a member's database over SSH, read-only, in pieces. Its position needs only a few, whatever its size."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 

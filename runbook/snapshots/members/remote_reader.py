@@ -3,8 +3,6 @@
 A log contains every Secret of the cluster, so no text that leaves this module contains any of its data.
 """
 
-from __future__ import annotations
-
 import base64
 import binascii
 import contextlib

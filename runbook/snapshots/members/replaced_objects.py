@@ -3,8 +3,6 @@
 The same objects can be read from the old data that earlier runs have set aside.
 """
 
-from __future__ import annotations
-
 import base64
 import bisect
 import contextlib

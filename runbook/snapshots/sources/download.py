@@ -1,7 +1,5 @@
 """Lead from a store's URL, or from a selection, to the file to open."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from typing import IO
 

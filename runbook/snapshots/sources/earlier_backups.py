@@ -1,7 +1,5 @@
 """Find a store's best backup from before a revision, whichever tool has made it."""
 
-from __future__ import annotations
-
 import contextlib
 from datetime import UTC, datetime
 

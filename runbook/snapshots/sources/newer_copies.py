@@ -1,7 +1,5 @@
 """A plan's ``newerCopies`` as plain data for the journal, and in the words that every screen has for them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from typing import Any

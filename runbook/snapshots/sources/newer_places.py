@@ -1,7 +1,5 @@
 """Which warnings about a source say that newer data may exist, and where."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

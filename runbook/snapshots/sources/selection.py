@@ -5,8 +5,6 @@ to a snapshot that is suspect, that was never verified, or that was taken in the
 Other tools' backups in the store are read, and ranked with it (``copies``).
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace

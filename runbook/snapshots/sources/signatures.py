@@ -6,8 +6,6 @@ unsigned segment. This module keeps a choice from silently passing over such a f
 The record of a fork has no signature at all, so it changes a choice only if a host or a journal confirms it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime
 

@@ -4,8 +4,6 @@ A store holds files by name in one flat namespace. A file is complete or absent,
 overwritten. So every file with a visible name can be read.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from abc import ABC, abstractmethod

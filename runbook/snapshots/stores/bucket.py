@@ -1,7 +1,5 @@
 """The library's clients for a plan's bucket. This module does not connect to anything."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 from datetime import timedelta

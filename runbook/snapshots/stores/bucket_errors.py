@@ -1,7 +1,5 @@
 """Turn an error of an object store or the library into one line for the responder, without credentials."""
 
-from __future__ import annotations
-
 import html
 import re
 from dataclasses import dataclass

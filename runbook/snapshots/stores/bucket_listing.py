@@ -4,8 +4,6 @@ The library asks for the next page only if the server sends a continuation token
 listing that may have filled a page is continued from its last name.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ The library streams, retries, and sends parts in parallel. An object becomes vis
 unfinished upload is aborted and never visible. Measurements are in docs/dev/figures.md.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """A bundle in a store: ``SNAPSHOT.bundle``, a tar archive that age has encrypted. The snapshot's sidecar names it."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

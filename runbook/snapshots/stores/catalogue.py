@@ -1,7 +1,5 @@
 """List the contents of a store: each snapshot with its sidecar, the newest good snapshot first."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta

@@ -5,8 +5,6 @@ fingerprint. That is in each sidecar, and stays on the hosts when etcd's data is
 so a store may have one cluster under two names. Only readers join them: a plan prunes nothing but its own name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 The directory must exist: if a mount is missing, the directory must not be created on the disk below it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import fcntl

@@ -4,8 +4,6 @@ A record has all forks of one run so far. It contains revisions, times, addresse
 the cluster's objects. Anybody who can write to its place can forge it.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime

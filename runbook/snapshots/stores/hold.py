@@ -4,8 +4,6 @@ While the members have different data, any old snapshot may be the last one with
 the file, a marker in the state directory binds at least the commands that share that directory.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -4,8 +4,6 @@ The directory must exist, as for ``file://``. Snapshots on a cluster's own node 
 together with another one, or to let a restore plan on another machine read the snapshots.
 """
 
-from __future__ import annotations
-
 import hashlib
 import threading
 from collections.abc import Iterable, Iterator

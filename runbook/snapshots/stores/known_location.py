@@ -1,7 +1,5 @@
 """What a plan says about its store, for code that knows a store only by its URL, as triage does."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator
 from dataclasses import replace

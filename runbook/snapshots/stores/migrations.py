@@ -3,8 +3,6 @@
 A sidecar of 0.3.0 does not say whether its bundle is complete. Up to 0.5.0, none records ``--new-cluster``.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Container, Iterable
 

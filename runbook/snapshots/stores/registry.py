@@ -1,7 +1,5 @@
 """Open the store for a URL."""
 
-from __future__ import annotations
-
 import importlib
 
 from runbook.plan.plan import Plan, StoreLocation

@@ -6,8 +6,6 @@ pieces, processed in one pass: memory does not grow with the snapshot, and no pl
 disk.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import queue

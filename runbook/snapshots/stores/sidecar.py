@@ -5,8 +5,6 @@ and it is never pruned. The sidecar contains no values and no names of objects; 
 large and how old the cluster is, and its UID.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import secrets

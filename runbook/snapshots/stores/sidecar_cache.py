@@ -4,8 +4,6 @@ A copy counts only while the store lists the file with the same size, time and t
 reads a sidecar again before it removes its snapshot.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

@@ -3,8 +3,6 @@
 Only the time spent waiting for the store counts. If a host is slow to deliver the next piece, the store is not silent.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator

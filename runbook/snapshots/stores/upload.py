@@ -1,7 +1,5 @@
 """Upload a snapshot to a store: verify, hash, compress, encrypt and write it in one pass; its sidecar last."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

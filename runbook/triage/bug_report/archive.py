@@ -1,7 +1,5 @@
 """A private ``.tar.zst`` that appears complete or not at all: written to a temporary file, then linked to its name."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os

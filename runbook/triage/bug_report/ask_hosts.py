@@ -1,7 +1,5 @@
 """Ask all hosts in parallel. Each question has its own time limit on the host, and all of them share another."""
 
-from __future__ import annotations
-
 import queue
 import threading
 import time

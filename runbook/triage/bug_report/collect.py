@@ -1,7 +1,5 @@
 """``runbook diagnose``, from its arguments to the archive: ask, redact, write, and report."""
 
-from __future__ import annotations
-
 import re
 import signal
 import time

@@ -1,7 +1,5 @@
 """The archive's files, missing files and masked secrets: for programs, for readers, and for the terminal."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Mapping, Sequence

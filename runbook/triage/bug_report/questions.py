@@ -3,8 +3,6 @@
 The order matters: first the questions that a half-dead host still answers at once, last those that may hang.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

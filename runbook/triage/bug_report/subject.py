@@ -1,7 +1,5 @@
 """The plan or run to diagnose, and this machine's files about it. Damaged files are reported too."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Read an Ansible inventory: with `ansible-inventory` if it is installed, otherwise from its INI or YAML files."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """``--inventory``: the control planes and etcd hosts of an Ansible inventory, each with its login."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

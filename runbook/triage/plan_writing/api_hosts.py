@@ -1,7 +1,5 @@
 """With an external etcd: find the hosts of the API servers, and name those that are missing. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 

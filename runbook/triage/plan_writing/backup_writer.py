@@ -1,7 +1,5 @@
 """Render the draft as a backup plan. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 from typing import Any

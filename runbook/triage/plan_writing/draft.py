@@ -3,8 +3,6 @@
 Dangers become warnings. Unknown values become notes at the keys concerned. Every guess is marked as one.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Recognise hosts that have nothing of a cluster, as after ``kubeadm reset``, and lead to ``init --fresh-hosts``."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
 

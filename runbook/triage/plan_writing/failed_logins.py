@@ -1,7 +1,5 @@
 """Tell hosts that are silent from hosts that did not let us in, and say how to get in."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.base import invocation

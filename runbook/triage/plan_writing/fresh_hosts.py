@@ -1,7 +1,5 @@
 """``runbook init --fresh-hosts``: the draft of a plan for new machines, from a snapshot and its bundle."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 from collections.abc import Sequence

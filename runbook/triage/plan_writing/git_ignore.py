@@ -1,7 +1,5 @@
 """Keep a private key out of the Git work tree in which it lies."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

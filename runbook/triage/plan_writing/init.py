@@ -1,7 +1,5 @@
 """``runbook init``: from the hosts on the command line to the text of a plan."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterator, Sequence

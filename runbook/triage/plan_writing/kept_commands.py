@@ -1,7 +1,5 @@
 """The team's steps and checks in a plan with other nodes. One without its node is work by hand."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """``--kubeconfig``: the control planes that the API server lists, or else the address of that server."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Callable

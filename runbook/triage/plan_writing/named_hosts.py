@@ -1,7 +1,5 @@
 """Turn ``--host``, ``--local``, ``--inventory`` and ``--kubeconfig`` into one list of hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path

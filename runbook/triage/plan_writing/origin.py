@@ -1,7 +1,5 @@
 """The team's restore plan, for ``triage`` and ``init --fresh-hosts``: its hosts, and what new plans keep of it."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """The file that ``init -o`` writes. Its path is checked before any host is asked, and no existing file is lost."""
 
-from __future__ import annotations
-
 import os
 from itertools import chain
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reach each host at an address of its own, also if the command line names the cluster's virtual IP."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The hosts of a plan, as if they had been typed."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Render the draft as a plan: every key, with the findings about it as comments. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 from typing import Any

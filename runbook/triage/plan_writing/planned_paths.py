@@ -3,8 +3,6 @@
 The hosts show where etcd and the kubelet have their files. The kubeconfig and etcd's client certificate are a choice.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from dataclasses import replace

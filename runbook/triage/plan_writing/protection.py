@@ -1,7 +1,5 @@
 """The options of ``init --kind backup``: where snapshots go, and the keys that encrypt and sign them."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Write a repair plan for hosts that were read."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

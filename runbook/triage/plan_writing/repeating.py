@@ -1,7 +1,5 @@
 """The typed command with other hosts, for the verbs that name their hosts on the command line."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base import typed_command

@@ -1,7 +1,5 @@
 """The plan's settings, from the hosts' answers: name, owner, bump, tools, and checks of the restored cluster."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import re

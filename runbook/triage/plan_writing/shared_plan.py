@@ -1,7 +1,5 @@
 """``init --snapshot BACKUP_PLAN``: a restore plan for Git, without what belongs to one person or one day."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The snapshot named on the command line: on this machine, on the disk of a host of the plan, or in a store."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

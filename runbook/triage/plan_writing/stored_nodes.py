@@ -4,8 +4,6 @@ A host picks them out itself if it can. Otherwise the data is copied to an unnam
 Only Nodes are decoded, and nothing else is kept.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Callable, Iterator, Sequence

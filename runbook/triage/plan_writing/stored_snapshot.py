@@ -1,7 +1,5 @@
 """What `init` and triage learn of a snapshot in a store: from its sidecar, or by reading another tool's backup."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Run the survey on the hosts of a command line, for which there is no plan yet."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 from collections.abc import Iterable, Sequence

@@ -4,8 +4,6 @@ A machine-id proves little: hosts cloned from one template often share it, and S
 name, addresses, SSH host keys and boot id are all compared. One difference is enough for two machines.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, combinations
 

@@ -1,7 +1,5 @@
 """How to log in to the workers that the cluster names, according to the SSH configuration."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The way ``clear-alarm``. An alarm makes the controllers crash, so it comes before their restart."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.cause import Cure, Need
 from runbook.control_plane.facts.records.etcd import MemberDataState
 from runbook.plan.repairs import NOSPACE, ClearAlarm

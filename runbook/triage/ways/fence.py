@@ -1,7 +1,5 @@
 """The way ``fence``. An empty cluster takes writes that are lost later, and its kubelets delete their pods."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.cause import Cure, Need
 from runbook.control_plane.facts.records.etcd import MemberDataState, MemberFacts, list_names
 from runbook.plan.repairs import Fence

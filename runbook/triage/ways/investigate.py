@@ -1,7 +1,5 @@
 """The way ``investigate``: the faults that only a person can correct."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The way ``nothing``."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.analyzing import ANALYZER_FAILED
 from runbook.control_plane.facts.cause import Cure
 from runbook.control_plane.facts.collectors.api import API

@@ -1,7 +1,5 @@
 """The way ``point-in-time``. A deletion is no fault, unless the control plane needs the object."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.base.text import listed

@@ -1,7 +1,5 @@
 """The way ``readdress``. Only a person knows whether the old address can come back, so it is never recommended."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.base.text import listed

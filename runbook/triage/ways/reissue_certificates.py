@@ -1,7 +1,5 @@
 """The way ``reissue-certificates``. Like a renewal, it comes before the ways that need valid certificates."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need, Problem
 from runbook.control_plane.facts.causes.certificates import OTHER_CA, REISSUABLE
 from runbook.control_plane.facts.records.etcd import MemberFacts

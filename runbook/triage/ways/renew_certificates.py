@@ -1,7 +1,5 @@
 """The way ``renew-certificates``. Every other way needs valid certificates, so it comes before them."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need
 from runbook.control_plane.facts.causes.certificates import BY_HAND, KEY_LOST
 from runbook.control_plane.facts.records.etcd import COPIED, MemberDataState, MemberFacts

@@ -1,7 +1,5 @@
 """The way ``replace-member``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The way ``restart``. It needs evidence that it helps: a root cause that a start cures."""
 
-from __future__ import annotations
-
 from runbook.base.text import plural
 from runbook.control_plane.facts.cause import NEEDS_TO_RUN_API, NEEDS_TO_RUN_ETCD, Cure, Need, Problem
 from runbook.control_plane.facts.causes.quorum import keeps_etcd_down

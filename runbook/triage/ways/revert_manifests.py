@@ -1,7 +1,5 @@
 """The way ``revert-manifests``. It is recommended only on evidence that a manifest is why a pod fails."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.text import duration, listed

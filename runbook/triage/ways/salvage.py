@@ -1,7 +1,5 @@
 """The way ``salvage``. Nobody can tell what it loses, so only a person may choose it."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.cause import Cure
 from runbook.control_plane.facts.records.etcd import MemberDataState
 from runbook.plan.recovery_url import with_option

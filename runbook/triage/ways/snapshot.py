@@ -1,7 +1,5 @@
 """The way ``snapshot``, the last resort."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

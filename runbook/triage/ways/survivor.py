@@ -1,7 +1,5 @@
 """The way ``survivor``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

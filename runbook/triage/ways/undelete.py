@@ -1,7 +1,5 @@
 """The way ``undelete``. It loses no write, so it comes before a restore of the same moment."""
 
-from __future__ import annotations
-
 from runbook.base.text import listed
 from runbook.control_plane.facts.cause import Cure
 from runbook.control_plane.facts.copies.deletions import describe_deletions, select_deletions_to_undo

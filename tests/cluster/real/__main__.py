@@ -1,7 +1,5 @@
 """`python -m tests.cluster.real up|down|run [SCENARIO…]|build`; `make real` and `make real S=plain` are `run`."""
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Control planes boot with other addresses. After triage's plan, kubeadm's own upgrade and join must work."""
 
-from __future__ import annotations
-
 import datetime
 import json
 import re

@@ -1,7 +1,5 @@
 """The real API, asked with kubectl from the operator's network: one server by its address, or any by the balancer."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import secrets

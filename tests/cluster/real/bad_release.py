@@ -1,7 +1,5 @@
 """Helm or kubectl deploys a bad release, and somebody scales it. One revert must bring the workloads back."""
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Iterator

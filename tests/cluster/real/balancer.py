@@ -5,8 +5,6 @@ and one that is off answers nothing, not even a refusal: so each try is short, a
 its turn.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import sys

@@ -1,7 +1,5 @@
 """What the checks and the prompt do with a real container runtime, and on a cluster that is in use."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -5,8 +5,6 @@ versions come from conda-forge (`releases.py`), and run on Debian's containerd. 
 Debian's signed packages. No image registry is asked: `images.py` packs the programs.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor

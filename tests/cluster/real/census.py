@@ -1,7 +1,5 @@
 """All objects of the real cluster, in a form that an undelete must not change. Nothing here uses runbook's rules."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """A client of the cluster that never gives up: what it misses is the outage, whatever runbook says of it."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import threading

@@ -1,7 +1,5 @@
 """kubeadm on the hosts, as a person types it: init on the first, join on the others."""
 
-from __future__ import annotations
-
 import base64
 import functools
 import re

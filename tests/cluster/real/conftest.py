@@ -1,7 +1,5 @@
 """The table that a run of the scenarios ends with."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A cluster as people have it: with encrypted Secrets, a fifth static pod, and manifests that were edited by hand."""
 
-from __future__ import annotations
-
 import base64
 
 from runbook.lab import Lab

@@ -1,7 +1,5 @@
 """What is on the disks of the real cluster's hosts before they boot: Debian, kubeadm's packages, and no cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

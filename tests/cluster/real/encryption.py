@@ -1,7 +1,5 @@
 """Secrets encrypted at rest on the real cluster: keys made, switched on, rotated and taken away as a person does it."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

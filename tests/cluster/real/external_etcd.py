@@ -1,7 +1,5 @@
 """An etcd on hosts of its own, set up as in Kubernetes' "Set up a High Availability etcd Cluster with kubeadm"."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

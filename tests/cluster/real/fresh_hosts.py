@@ -1,7 +1,5 @@
 """All control planes are lost. Three machines with other names and addresses get only the bucket and the age key."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import json

@@ -1,7 +1,5 @@
 """What ``plans/gitops.yaml`` can guarantee, against a small controller that repeats a deletion as Argo CD would."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Iterator

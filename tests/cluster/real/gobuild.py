@@ -1,7 +1,5 @@
 """The programs of the real cluster that are built with Go. Each directory `*source/` pins its modules by checksum."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """The manifests were edited by hand, and the backup has only a snapshot and pki/. New machines get the edits too."""
 
-from __future__ import annotations
-
 import datetime
 import json
 import re

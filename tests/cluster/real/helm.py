@@ -1,7 +1,5 @@
 """Real Helm uninstalls a release. The responder names only its Deployment, and types what the results print."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One control plane was restored by hand, and serves a cluster of its own."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Container images without a registry: an OCI layout in a tar, with programs and the libraries that they need."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

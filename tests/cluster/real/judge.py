@@ -4,8 +4,6 @@ Each question is one that a cluster with silently stale watches, phantom pods or
 where all its nodes are "Ready".
 """
 
-from __future__ import annotations
-
 import contextlib
 import datetime
 import subprocess

@@ -3,8 +3,6 @@
 Each host also has the cluster for events. `control_plane_as_units` makes units of the static pods, as kubeasz has them.
 """
 
-from __future__ import annotations
-
 import shutil
 from typing import Any
 

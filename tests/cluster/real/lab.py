@@ -4,8 +4,6 @@ It is a lab like any other to `runbook lab --name real …` (exec, crash, boot, 
 differs, and how it comes up and goes away.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -3,8 +3,6 @@
 ``REAL_PODS`` and ``REAL_NODES`` set the size. The pods are never scheduled, and the Nodes have no machines.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

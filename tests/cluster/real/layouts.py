@@ -1,7 +1,5 @@
 """Scenarios on other layouts than kubeadm's stacked etcd."""
 
-from __future__ import annotations
-
 import json
 import time
 from dataclasses import replace

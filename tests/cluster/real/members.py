@@ -1,7 +1,5 @@
 """The real cluster's etcd members: asked directly, and broken as disks and people break them."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 from collections.abc import Iterator

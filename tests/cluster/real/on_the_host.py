@@ -1,7 +1,5 @@
 """A new user who is logged in on the only control plane, with the files of a cron script."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.cluster.real import shipped

@@ -1,7 +1,5 @@
 """Real Helm waits for an upgrade, while another team applies, and somebody revokes access. Each is undone alone."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import time

@@ -1,7 +1,5 @@
 """A power cut of all control planes, from which no member's data comes back whole."""
 
-from __future__ import annotations
-
 import time
 
 from runbook.lab import Lab

@@ -1,7 +1,5 @@
 """A Job finishes and a volume is rescued. Neither a restore nor a late rollback may repeat the work or the harm."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

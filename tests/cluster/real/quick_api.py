@@ -1,7 +1,5 @@
 """Reads the real API over one connection. A poll costs a small fraction of a start of kubectl."""
 
-from __future__ import annotations
-
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.health import api_client

@@ -1,7 +1,5 @@
 """Scenarios about which data comes back. A writer's log of acknowledged writes is the truth."""
 
-from __future__ import annotations
-
 import base64
 import datetime
 import json

@@ -1,7 +1,5 @@
 """The releases of Kubernetes that conda-forge has built, pinned by checksum, and their installation with micromamba."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path

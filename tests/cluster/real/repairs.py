@@ -1,7 +1,5 @@
 """Scenarios of the repairs. Only `triage` and the plans that it writes are typed. A writer's log is the truth."""
 
-from __future__ import annotations
-
 import datetime
 import json
 import shutil

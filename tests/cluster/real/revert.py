@@ -1,7 +1,5 @@
 """A sync overwrites 200 objects and deletes a namespace. One command undoes that from the store, with no outage."""
 
-from __future__ import annotations
-
 import time
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """The team's plan is run with `--yes`, and without triage. Its guards alone must prevent each loss."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The only control plane loses power, and with it the pages of a claim, an owner and an account. There is no backup."""
 
-from __future__ import annotations
-
 import json
 import time
 

@@ -1,7 +1,5 @@
 """What runbook is put through on the real cluster, which has to be up: `make real`, or `make real S=plain`."""
 
-from __future__ import annotations
-
 import datetime
 import json
 

@@ -1,7 +1,5 @@
 """What runbook renders, run by the real CronJob and Job controllers and the real systemd, with a real S3 server."""
 
-from __future__ import annotations
-
 import collections
 import datetime
 import json

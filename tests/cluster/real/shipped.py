@@ -4,8 +4,6 @@ No registry is asked. The base image is a Debian that debootstrap makes from the
 Python of the one-file program.
 """
 
-from __future__ import annotations
-
 import hashlib
 import platform
 import shutil

@@ -1,7 +1,5 @@
 """Hosts as people have them: without etcd's tools or crictl, and with etcd and the API server configured by hand."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import time

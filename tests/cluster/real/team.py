@@ -1,7 +1,5 @@
 """A team's way from its backups to a restore, with one plan. A writer's log of acknowledged writes is the truth."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from datetime import UTC, datetime, timedelta

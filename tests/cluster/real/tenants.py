@@ -1,7 +1,5 @@
 """A namespace from a seed: workloads in the middle of their life, claims, chains of owners, both kinds of apply."""
 
-from __future__ import annotations
-
 import copy
 import json
 import random

@@ -1,7 +1,5 @@
 """A run dies in its outage, somebody puts the manifests back by hand, and clients write. Then the responder returns."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

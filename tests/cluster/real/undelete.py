@@ -1,7 +1,5 @@
 """A namespace is deleted on a cluster with encrypted Secrets, and one command brings it back while a client writes."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """Delete something of a seeded tenant, undelete it, and compare the whole cluster with what it was."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -1,7 +1,5 @@
 """Scenarios with etcd under systemd. The last ones change the cluster for good."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -3,8 +3,6 @@
 The later release is imitated: the cluster's own images get the tags of the next patch.
 """
 
-from __future__ import annotations
-
 import datetime
 import json
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What the scenarios put into a namespace and then lose: a shop with a volume, Jobs, and an account with rights."""
 
-from __future__ import annotations
-
 import json
 
 from runbook.lab import Lab

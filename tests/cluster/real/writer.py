@@ -1,7 +1,5 @@
 """A client that keeps writing, and logs each acknowledgement: the truth about what a restore has to bring back."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import itertools

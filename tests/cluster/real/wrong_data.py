@@ -1,7 +1,5 @@
 """A wiped host serves an empty cluster behind the load balancer. Only what runbook prints is typed."""
 
-from __future__ import annotations
-
 import datetime
 import json
 import shlex

@@ -1,7 +1,5 @@
 """A kubeadm cluster on a virtual machine, set up as the one of `tests/cluster/real` is, but for a slow machine."""
 
-from __future__ import annotations
-
 import secrets
 from typing import Any
 

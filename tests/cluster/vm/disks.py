@@ -1,7 +1,5 @@
 """The disks that every guest starts from: Debian 13 with the programs and images of the real cluster, not set up."""
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import subprocess

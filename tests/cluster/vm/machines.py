@@ -3,8 +3,6 @@
 The lab's holder owns the network namespace, the guests' processes and their disks. They all end with the holder.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """A responder at the virtual machines, who logs in as a user with sudo and allows for slow hosts."""
 
-from __future__ import annotations
-
 import datetime
 import json
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A restore and a power cut on a machine with its own kernel, cgroup v2, the systemd cgroup driver and SELinux."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """Working copies of the files that the releases wrote. `record.py` makes the originals."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 The recorder and the tests of killed runs share them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ that are kept were made for these files alone: those that decrypt the stores and
 the journals of the unfinished runs, and, inside the bundle, those of a lab that is gone.
 """
 
-from __future__ import annotations
-
 import contextlib
 import gzip
 import json

@@ -1,7 +1,5 @@
 """A responder at a lab who has today's program and the released ones."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

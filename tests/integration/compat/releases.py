@@ -3,8 +3,6 @@
 The environments are kept in the lab's cache. Your clone is only read.
 """
 
-from __future__ import annotations
-
 import fcntl
 import shutil
 import subprocess

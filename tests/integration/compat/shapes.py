@@ -1,7 +1,5 @@
 """The keys and types of JSON output, to compare two programs."""
 
-from __future__ import annotations
-
 import json
 
 DATA = ("kinds", "scripts", "data")

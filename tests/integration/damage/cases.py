@@ -1,7 +1,5 @@
 """The kinds of damage. A case damages one disk of a corpus, and gives it to the recovery alone or with the others."""
 
-from __future__ import annotations
-
 import os
 import random
 from collections import defaultdict

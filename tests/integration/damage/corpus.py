@@ -1,7 +1,5 @@
 """The disks of one real cluster of three, at several points of its life."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import http.client

@@ -3,8 +3,6 @@
 The hosts' own scripts read the disks, in this machine's shell. Every disk counts as large, and every etcd is stopped.
 """
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """bbolt files and etcd's log, read without the product's code. The reader accepts only what bbolt and etcd write."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from typing import NamedTuple

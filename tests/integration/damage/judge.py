@@ -1,7 +1,5 @@
 """Run the recovery on a case, and compare the snapshot with the writer's truth."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import traceback

@@ -3,8 +3,6 @@
 ``python -m tests.integration.damage.recorded`` runs a cluster and records them again.
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 import tempfile

@@ -1,7 +1,5 @@
 """Salvage a damaged disk. Compare the result with the writer's truth, and each difference with what was said."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import shutil

@@ -1,7 +1,5 @@
 """Choose the cases, judge them, and let a real etcd open some of the results."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """A client that writes as Kubernetes does. What etcd acknowledged to it is the truth."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import random

@@ -5,8 +5,6 @@ and exits with 1 if one cannot be had. Nothing outside the cache changes. ``goso
 checksum.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

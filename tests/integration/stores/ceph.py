@@ -1,7 +1,5 @@
 """Ceph's S3 gateway on loopback, with one monitor and one OSD that keeps its data in memory."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Each kind of store, started once for all tests; where its server cannot be had, its tests fail and say why."""
 
-from __future__ import annotations
-
 import os
 import secrets
 from collections.abc import Iterator

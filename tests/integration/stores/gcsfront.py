@@ -6,8 +6,6 @@ its condition (``x-goog-if-generation-match``); parts wait in the directory unti
 handed through.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import http.client

@@ -1,7 +1,5 @@
 """What the tests of trouble share: pieces, everything that a store can do, and what is told of a failure."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@
 Ctrl-C, and prints what to set to use it.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hashlib

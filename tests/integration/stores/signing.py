@@ -1,7 +1,5 @@
 """Requests to a store that no library of ours makes: a bucket, an object of a strange name, what is unfinished."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

@@ -1,7 +1,5 @@
 """What every store must do, tried on each kind with a real server."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """A drill from each kind of object store, with its evidence in the same place."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

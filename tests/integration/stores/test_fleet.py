@@ -1,7 +1,5 @@
 """The command of each index of the rendered Job, against a real S3 server. The test stands in for the kubelet."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """rclone copies a store from a directory to S3 and back, and each copy restores the same data."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """What a bucket refuses, and what cannot be meant: told in one line with what to do, and no secret in it."""
 
-from __future__ import annotations
-
 import os
 import ssl
 import subprocess

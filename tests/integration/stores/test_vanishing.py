@@ -1,7 +1,5 @@
 """Servers, links and we ourselves vanish half-way: told in time, and nothing half is left."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The wire between us and a server: it can be listened to, and be cut in the middle of what it carries."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import threading

@@ -1,7 +1,5 @@
 """Break clusters at random, follow triage, and print the table. Seeds that the results file has are not run again."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import multiprocessing.connection

@@ -1,7 +1,5 @@
 """What the judge sees: a writer on each member, etcd's answers, and the bytes on the disks."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import re

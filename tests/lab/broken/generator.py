@@ -1,7 +1,5 @@
 """From a seed to an incident: the size and layout of the cluster, its backup, and one to three faults. Pure."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The verdict on one seed. It knows no expected way: only what etcd acknowledged, and what it has now. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum

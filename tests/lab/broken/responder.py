@@ -1,7 +1,5 @@
 """A responder who follows the loop of triage, and does by hand only what is physical, or what triage has named."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """The seeds of the long tests. The release gate draws three of them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.lab.broken.generator import incident

@@ -1,7 +1,5 @@
 """The results file, with one line of JSON for each trial, and its table."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable
 from pathlib import Path

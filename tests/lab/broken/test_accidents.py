@@ -1,7 +1,5 @@
 """Seeds with an alarm, a deleted namespace, or a flag that was left behind."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

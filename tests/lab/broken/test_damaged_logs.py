@@ -1,7 +1,5 @@
 """Seeds with damaged or removed logs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

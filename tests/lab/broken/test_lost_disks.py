@@ -1,7 +1,5 @@
 """Seeds in which the only disk is wiped, or its data is renamed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

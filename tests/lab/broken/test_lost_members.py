@@ -1,7 +1,5 @@
 """Seeds in which a member was removed, or its host was reset."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

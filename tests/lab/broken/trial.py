@@ -1,7 +1,5 @@
 """One seed from the boot of its lab to the verdict."""
 
-from __future__ import annotations
-
 import os
 import time
 from dataclasses import replace

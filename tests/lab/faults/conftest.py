@@ -3,8 +3,6 @@
 A row's docstring has two parts, ``what is broken | where``; its outcome is what the test hands to ``row.ended``.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import time

@@ -1,7 +1,5 @@
 """What the rows have in common: a responder at a lab, a second one, and the two ways in which a row may end."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, field

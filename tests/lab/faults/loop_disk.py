@@ -4,8 +4,6 @@ The cut is the shutdown ioctl. It ends whichever file system has the descriptor,
 ever issued on a descriptor from `LoopDisk.opened`.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

@@ -3,8 +3,6 @@
 ``python -m tests.lab.faults.table`` runs all of them, and ``--sample`` a few. More words are pytest's.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

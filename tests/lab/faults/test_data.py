@@ -1,7 +1,5 @@
 """The data itself: snapshots, restored copies, disks and old directories that are not what they should be."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import time

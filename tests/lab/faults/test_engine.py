@@ -1,7 +1,5 @@
 """The engine: killed twice, in a rollback, interrupted; two of them; and hosts that do not come back."""
 
-from __future__ import annotations
-
 import signal
 import time
 from pathlib import Path

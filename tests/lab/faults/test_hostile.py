@@ -1,7 +1,5 @@
 """Hostile copies: root on one of three hosts writes whatever it likes into its copies of a run that is taken over."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The hosts: manifests, members, containers, ports, kubelets, mounts and WAL directories that are in the way."""
 
-from __future__ import annotations
-
 import os
 import signal
 from functools import partial

@@ -1,7 +1,5 @@
 """The journal on the responder's machine: torn, forged, without room; and the plan beside it, edited."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

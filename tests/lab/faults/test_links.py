@@ -1,7 +1,5 @@
 """The way to the hosts: cables, routes, sshd, sessions, host keys, sudo, floods of words."""
 
-from __future__ import annotations
-
 import threading
 from functools import partial
 from pathlib import Path

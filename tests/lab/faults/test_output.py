@@ -1,7 +1,5 @@
 """Nobody reads what the program says, or nobody means what a host says."""
 
-from __future__ import annotations
-
 import signal
 import time
 from functools import partial

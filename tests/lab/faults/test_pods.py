@@ -1,7 +1,5 @@
 """Static pods as other people write them: each is refused before anything is stopped."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

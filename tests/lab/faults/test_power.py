@@ -1,7 +1,5 @@
 """Power cuts: of one host, before, in and after the outage; of all hosts at once."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

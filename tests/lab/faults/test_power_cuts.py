@@ -4,8 +4,6 @@ The power fails before each `sync` of a script, which is then repeated, and must
 fails again after the script, whose result must last. Each place has its own file system, so no sync covers another.
 """
 
-from __future__ import annotations
-
 import fcntl
 import gzip
 import hashlib

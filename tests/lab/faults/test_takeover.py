@@ -1,7 +1,5 @@
 """The responder's machine is lost, or another one takes over."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Play random lives of a cluster on the lab, and look for every object that etcd has acknowledged."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

@@ -4,8 +4,6 @@ Each object is a ConfigMap in a namespace of its own, because a loss names all n
 The namespace is the object's name in a life.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """What has become of each object that etcd has acknowledged. This is the judge of a life, and it asks no host."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ The responder passes `--yes` everywhere, reads no warning, and does nothing by h
 types one of the printed commands.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random

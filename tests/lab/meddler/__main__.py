@@ -1,7 +1,5 @@
 """Let somebody else act during a run, follow runbook's advice, and ask etcd and the API servers."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """What the meddler does. Each act ends when the hosts have settled, and a client writes wherever it can."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from tests.lab.meddler import hands

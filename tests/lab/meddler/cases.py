@@ -1,7 +1,5 @@
 """From a seed to a case: the cluster, the operation, the meddler's act and its moment, and what is typed then. Pure."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

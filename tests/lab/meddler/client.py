@@ -1,7 +1,5 @@
 """The judge's eyes: a client of etcd and of the API servers. It uses nothing of runbook's own checks."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import threading

@@ -1,7 +1,5 @@
 """Work on the lab's hosts without runbook, under either supervisor. Each function waits for its effect."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Bring a new lab to where the responder types the operation's command."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The invariants, judged from a case's record. Pure. Each function yields the faults that it finds."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

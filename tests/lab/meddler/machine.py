@@ -1,7 +1,5 @@
 """A person's machine, inside the lab's network: a state directory, and a build of runbook."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """What happened in one case, as plain data for the judge."""
 
-from __future__ import annotations
-
 import signal
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """The responder after the meddling: looks at `status`, types the case's command, and then follows the advice."""
 
-from __future__ import annotations
-
 import shlex
 
 from tests.lab.meddler.cases import InvocationMode

@@ -1,7 +1,5 @@
 """One case's lab with the people around it. Whatever is typed or written goes through here, and so into the record."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The meddler on the fake hosts. CI plays a fixed sample, and the soak all cases."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """One seed for each plot of the lab's sweep. The release gate draws four of them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,8 +4,6 @@ A note is a ConfigMap with one text. A reader asks every host, and returns the s
 text means that all hosts agree. A missing note is read as "".
 """
 
-from __future__ import annotations
-
 import json
 
 from tests.support.driver.lab import LabDriver

@@ -1,7 +1,5 @@
 """The stories of a file share one lab. Each story has a directory of its own, and finishes its runs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A colleague takes a restore over in the middle of the outage."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

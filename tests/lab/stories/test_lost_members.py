@@ -1,7 +1,5 @@
 """One member of three loses its data, and then two do. Triage chooses the way out, and there is no snapshot."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lab.stories.cluster import list_ready_api_servers, read_from_api, read_from_etcd, read_member_ids, write_note

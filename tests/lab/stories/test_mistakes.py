@@ -1,7 +1,5 @@
 """Two ways to take a mistake back: a revert of one object, and a restore to a point in time."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

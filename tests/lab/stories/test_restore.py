@@ -1,7 +1,5 @@
 """A dry run, a restore, and a restore that is killed and resumed."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.operate.preconditions import NoWork

@@ -1,7 +1,5 @@
 """A rollback before the restored data has served a client, and a rollback after that."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lab.stories.cluster import list_ready_api_servers, read_from_api, read_from_etcd, read_member_ids, write_note

@@ -1,7 +1,5 @@
 """What the driver does with every back end: type a command, check how it ends, and read the journal."""
 
-from __future__ import annotations
-
 import functools
 import json
 import shutil

@@ -1,7 +1,5 @@
 """The driver's back end for `init` and `triage`, on machines that only answer questions."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """The driver's back end for the fake hosts."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Run a command in the test's own process, where the test can replace the hosts and the clock."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """The driver's back end for a lab: it knows the hosts and their keys, and writes plans for them."""
 
-from __future__ import annotations
-
 import functools
 import json
 import os

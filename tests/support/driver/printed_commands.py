@@ -1,7 +1,5 @@
 """Find the `runbook` commands in a command's output, and check that the real command line can parse each of them."""
 
-from __future__ import annotations
-
 import functools
 import json
 import re

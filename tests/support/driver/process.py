@@ -1,7 +1,5 @@
 """The driver for commands that run in a process of their own, which a test can kill or hold at any journal line."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

@@ -1,7 +1,5 @@
 """The driver's back end for the real cluster, with the workloads that every such cluster has running."""
 
-from __future__ import annotations
-
 import contextlib
 import datetime
 import json

@@ -1,7 +1,5 @@
 """Ask a lab's etcd, API servers and disks directly. Nothing here relies on runbook's own proofs."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -5,8 +5,6 @@ it is) are journalled in order, as ext4 and XFS do: a sync makes all changes up 
 durable, and a cut may lose what came after, on each file system for itself.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import itertools
 import re

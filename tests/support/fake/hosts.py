@@ -1,7 +1,5 @@
 """The transport's fake: detached commands that outlive their engine, flock, epochs, and hosts that fall silent."""
 
-from __future__ import annotations
-
 import hashlib
 import random
 from collections.abc import Callable, Mapping, Sequence

@@ -5,8 +5,6 @@ All files of a host are compared with those from before the run, so a new step n
 file; ``finish`` removes that directory.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator
 

@@ -5,8 +5,6 @@ that goes is acted on only when somebody waits). One that started without an API
 any pod whose manifest it has ever read. What etcd holds is told by the text of its files.
 """
 
-from __future__ import annotations
-
 import base64
 import functools
 import itertools

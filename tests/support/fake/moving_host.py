@@ -1,7 +1,5 @@
 """A host for ``strategy: new-directory``: etcd reads the directory that its manifest names, and links exist."""
 
-from __future__ import annotations
-
 import re
 from typing import TYPE_CHECKING
 

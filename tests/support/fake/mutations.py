@@ -3,8 +3,6 @@
 Each is called in the sweep's own process (``play(…, before=…)``), so nothing leaks into other tests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 Such a command is ``note WORDS``. The ledger keeps each one, with what ran on the hosts at that moment.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass

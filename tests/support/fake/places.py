@@ -3,8 +3,6 @@
 ``python -m tests.support.fake.places SEED [STEP...]`` plays it, or only its part within these steps.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Plays the crash sweep's cases that standard input names; prints how many, and what failed (``sweep.play``)."""
 
-from __future__ import annotations
-
 import json
 import sys
 

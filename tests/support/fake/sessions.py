@@ -1,7 +1,5 @@
 """Running the real engine on the fake: one session for each life of the engine."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import json

@@ -5,8 +5,6 @@ program does is the business of ``Programs``, how a text is cut into words that 
 ``tests/unit/restore/test_fake_shell.py`` compares it with the real ``sh``.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Generator, Sequence

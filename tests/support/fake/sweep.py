@@ -6,8 +6,6 @@ have their accident there. Cases that leave exactly the same state are played on
 ``places.py`` chooses the cases of the release gate.
 """
 
-from __future__ import annotations
-
 import gc
 import itertools
 import json

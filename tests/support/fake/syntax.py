@@ -1,7 +1,5 @@
 """The words of the small shell: how a text is cut into tokens, and what each word is made of."""
 
-from __future__ import annotations
-
 import functools
 import re
 from dataclasses import dataclass

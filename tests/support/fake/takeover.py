@@ -1,7 +1,5 @@
 """The fake hosts' answers to `adopt`: the scripts of ``runbook.operate.adopt.host_copies``, in Python."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Three hosts in memory, the etcd that they run together, and what must never be true of them."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@ The judge keeps its own diary of what was stored at which true time, and asks on
 a restore. A promise ends for good once a plan has let the data go.
 """
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta

@@ -1,7 +1,5 @@
 """The alerts: what the operator's schema and a parser of PromQL say of them, and that what they ask for is written."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

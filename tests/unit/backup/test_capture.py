@@ -1,7 +1,5 @@
 """The script that takes a snapshot on a host, run here, with stand-ins for etcd's programs."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """The rendered CronJob: what Kubernetes' schemas say of it, what it may do, and what is refused."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Follow real etcd members, and restore from the store alone."""
 
-from __future__ import annotations
-
 import io
 import json
 import shutil

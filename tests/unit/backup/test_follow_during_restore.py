@@ -1,7 +1,5 @@
 """The follower's loop waits for a restore, and reads the data where the restore has put it."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The parts of `snapshot follow` that need no etcd."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any

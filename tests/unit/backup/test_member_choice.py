@@ -1,7 +1,5 @@
 """Which member a snapshot is taken on: only one whose workspace nobody but root can change."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`save`, `follow` and `prune` on one store: holds, a full store, and a plan that changes."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from dataclasses import replace

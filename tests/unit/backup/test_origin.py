@@ -1,7 +1,5 @@
 """What whoever pushes a snapshot says of where it is from."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

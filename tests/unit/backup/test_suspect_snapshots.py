@@ -1,7 +1,5 @@
 """A snapshot of an empty or foreign cluster is stored, but takes nothing from the good ones."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """The units for systemd: held against systemd's own tools where they are, and the calendar against cron's firings."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

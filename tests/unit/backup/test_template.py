@@ -1,7 +1,5 @@
 """How the templates of a schedule are filled: every value is quoted for its place."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

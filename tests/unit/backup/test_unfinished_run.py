@@ -1,7 +1,5 @@
 """A run's lock rules out a snapshot only while the run is part-way through changing the cluster."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The file that the program was started from, where it is one file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

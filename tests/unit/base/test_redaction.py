@@ -1,7 +1,5 @@
 """What may never leave a host: planted secrets of every kind, in whatever stands around them; and what must stay."""
 
-from __future__ import annotations
-
 import ast
 import base64
 import json

@@ -1,7 +1,5 @@
 """Every error has a reference id, and each id a cause and a cure in ``docs/reference/ids.md``."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

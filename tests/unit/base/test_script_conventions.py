@@ -1,7 +1,5 @@
 """Every shell script follows the conventions in docs/dev/scripts.md."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

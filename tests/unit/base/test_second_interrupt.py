@@ -1,7 +1,5 @@
 """A second Ctrl-C ends the process at once, but leaves a usable terminal, and a line on what to type."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

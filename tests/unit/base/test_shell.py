@@ -1,7 +1,5 @@
 """Shell scripts are loaded complete, or not at all."""
 
-from __future__ import annotations
-
 import ast
 from importlib import import_module
 from pathlib import Path

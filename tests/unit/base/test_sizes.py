@@ -1,7 +1,5 @@
 """A size is told in a unit in which a small snapshot is not nothing."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.base.text import format_progress, size

@@ -1,7 +1,5 @@
 """Plain text for people: one way to write a duration and a moment, everywhere."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.base.errors import NextStep, RunbookError

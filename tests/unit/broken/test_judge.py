@@ -1,7 +1,5 @@
 """Each row of the table of broken clusters can fail, and the seeds are what the documents say."""
 
-from __future__ import annotations
-
 import multiprocessing
 import zlib
 from collections import Counter

@@ -1,7 +1,5 @@
 """A command that works on a run survives its terminal, and never takes silence for an answer."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

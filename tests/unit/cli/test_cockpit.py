@@ -1,7 +1,5 @@
 """What a responder is shown: how much, with which help, and while a run moves."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

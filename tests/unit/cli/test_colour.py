@@ -1,7 +1,5 @@
 """Colours: only on a terminal that shows them."""
 
-from __future__ import annotations
-
 import io
 
 import pytest

@@ -1,7 +1,5 @@
 """The commands as a responder types them, on the fake hosts: what they say at three in the morning."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """What the screens say about a rollback if the old data is damaged or missing."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

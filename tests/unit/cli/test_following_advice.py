@@ -1,7 +1,5 @@
 """Each refusal and each halt advises a command that gets further, once the user has done what its note asks."""
 
-from __future__ import annotations
-
 import errno
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The advice gets further if a run is stuck, its journal is damaged, or a colleague has worked on it."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """What scripts and editors rely on: streams of events, exit codes, schemas, and shell completion."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

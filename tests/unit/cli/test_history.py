@@ -1,7 +1,5 @@
 """`runbook history` on a made log: its options, and what it says if nothing matches."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import time

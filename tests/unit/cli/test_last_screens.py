@@ -1,7 +1,5 @@
 """What is still visible when a command has ended: the verdict, its cause, and the next command."""
 
-from __future__ import annotations
-
 import re
 import tempfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """--verbose and --log-file: what is sent to the hosts, without secrets, and never in the way."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

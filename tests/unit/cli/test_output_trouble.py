@@ -1,7 +1,5 @@
 """Wrong command lines, bugs, and outputs that cannot take what is printed; each in a real process where it matters."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

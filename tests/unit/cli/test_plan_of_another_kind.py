@@ -1,7 +1,5 @@
 """A valid plan that is given to a command for another kind."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """A command to type again is derived from the typed words."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

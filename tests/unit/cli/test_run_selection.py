@@ -1,7 +1,5 @@
 """Which run is meant where none is named: never a guess that changes something, and never a riddle."""
 
-from __future__ import annotations
-
 import os
 import re
 from pathlib import Path

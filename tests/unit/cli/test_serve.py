@@ -1,7 +1,5 @@
 """`runbook serve`: what a responder types, and who else may read the page."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

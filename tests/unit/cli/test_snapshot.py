@@ -1,7 +1,5 @@
 """The commands on stored snapshots, typed as a responder types them, on directories of this machine."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """What a failed command about a store says to type next, and what it makes of other tools' files."""
 
-from __future__ import annotations
-
 import gzip
 import shlex
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A suggestion mends a typo, or translates another tool's word. It never points the opposite way."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

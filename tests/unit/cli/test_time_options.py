@@ -1,7 +1,5 @@
 """The commands that fix a typed time, and the options that take an age."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The group of all verbs: found by their modules, and imported only when typed."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

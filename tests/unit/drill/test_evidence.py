@@ -1,7 +1,5 @@
 """Evidence, as an auditor checks it: with stock OpenSSH, and with `runbook evidence`."""
 
-from __future__ import annotations
-
 import base64
 import json
 import shutil

@@ -1,7 +1,5 @@
 """The parts of a game day that need no lab."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.drill.game_day import score

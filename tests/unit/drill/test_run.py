@@ -1,7 +1,5 @@
 """Drills at the level data, with a real etcd."""
 
-from __future__ import annotations
-
 import contextlib
 import gzip
 import hashlib

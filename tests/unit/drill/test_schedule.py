@@ -1,7 +1,5 @@
 """The rendered schedules of a drill."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

@@ -1,7 +1,5 @@
 """A backup plan signs its sidecars; restores and drills that require a signature refuse all other snapshots."""
 
-from __future__ import annotations
-
 import io
 from dataclasses import replace
 from typing import Any

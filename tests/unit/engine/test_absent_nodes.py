@@ -1,7 +1,5 @@
 """A run goes on without a dead host, which is owed its steps, and gets them when it is back: forward, or backward."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

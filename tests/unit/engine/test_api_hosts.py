@@ -1,7 +1,5 @@
 """A restore where etcd and the API servers have hosts of their own. CI plays a sample of the crash sweep."""
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A manifest that was changed during a halt: shown at once, and put back or accepted by one command that is printed."""
 
-from __future__ import annotations
-
 import hashlib
 from functools import cache
 

@@ -1,7 +1,5 @@
 """The edits of restored objects, through a run on the fake hosts."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

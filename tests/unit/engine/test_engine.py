@@ -1,7 +1,5 @@
 """The engine on the fake hosts: exit codes, what is left behind, and that nothing is done before it is written down."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What a host has just shown need not be asked again: only the same question, only for a moment, only if idle."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.engine.recent_answers import ANSWER_LIFETIME, RecentAnswers

@@ -1,7 +1,5 @@
 """The two state tables: total, as the design says, and never acting before the journal has the line."""
 
-from __future__ import annotations
-
 import itertools
 from unittest.mock import Mock, call
 

@@ -1,7 +1,5 @@
 """A plain ``member://freshest`` halts for newer writes, whenever they appear, and no resume passes the halt."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from typing import Any

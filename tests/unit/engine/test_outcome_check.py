@@ -1,7 +1,5 @@
 """An end that is known only from a copy of the journal is proven anew on the hosts before it is acted on."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.operate.replay import replay

@@ -1,7 +1,5 @@
 """Asking: once, or again and again; in stages, confirmed at the end, each host with its own deadline."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

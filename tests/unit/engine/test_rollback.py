@@ -1,7 +1,5 @@
 """Going back: what is discarded is saved first, who cannot go on is told what to type, no way back is refused."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

@@ -7,8 +7,6 @@ hosts at uneven paces, and 4,000 pairs of accidents.
 The release gate plays ``test_sweep_places.py``.
 """
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

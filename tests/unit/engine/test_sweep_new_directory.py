@@ -1,7 +1,5 @@
 """The crash sweep with ``strategy: new-directory``. CI plays a sample, ``make sweep`` every moment."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from dataclasses import replace

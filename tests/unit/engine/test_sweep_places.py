@@ -1,7 +1,5 @@
 """The crash sweep by places, the faults that sweeps have found, and the proof that this one can fail."""
 
-from __future__ import annotations
-
 import multiprocessing
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor

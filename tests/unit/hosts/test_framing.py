@@ -1,7 +1,5 @@
 """Framing: every byte of every command comes back under that command, whatever the packets."""
 
-from __future__ import annotations
-
 import tracemalloc
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """known_hosts as OpenSSH reads it, and addresses as the plan gives them."""
 
-from __future__ import annotations
-
 import base64
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A plan's own command on this machine."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

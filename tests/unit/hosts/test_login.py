@@ -1,7 +1,5 @@
 """What is said of a host that cannot be logged in to, and what a person is told to type."""
 
-from __future__ import annotations
-
 import socket
 import time
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The system's ``ssh``: what it is told, and when it is asked."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Who logs in if the plan names nobody."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from unittest.mock import Mock
 

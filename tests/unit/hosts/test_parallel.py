@@ -1,7 +1,5 @@
 """The parallel part, without SSH: deadlines, what follows an unknown result, and who is told."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

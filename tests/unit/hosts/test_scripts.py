@@ -1,7 +1,5 @@
 """The scripts that run on the hosts, in real local shells, without SSH."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import functools

@@ -1,7 +1,5 @@
 """The host's scripts for copies of the journal, and for who may claim a run: run by the real ``sh``."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path

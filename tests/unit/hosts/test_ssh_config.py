@@ -1,7 +1,5 @@
 """The SSH configuration: what applies to a host is what OpenSSH itself says, also on a machine without it."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which hosts answer, and how far uploads are, as the progress displays ask for it."""
 
-from __future__ import annotations
-
 import socket
 import sys
 import time

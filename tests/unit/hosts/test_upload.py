@@ -1,7 +1,5 @@
 """A program behind three pipes, with a shell in the place of ``ssh``: what comes, what breaks, what is left behind."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -1,7 +1,5 @@
 """The hosts' scripts with uutils, the coreutils of Ubuntu 26.04."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """What hosts and this machine hold of a run, and how it is taken over: by the real scripts, run by ``sh``."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """What an adoption brings beside the journal: ssh settings, and checks that would run on the responder's machine."""
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import json

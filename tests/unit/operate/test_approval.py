@@ -1,7 +1,5 @@
 """A digest covers content, and nothing of the machine on which it was made."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from dataclasses import replace

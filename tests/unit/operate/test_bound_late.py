@@ -1,7 +1,5 @@
 """A run that nobody is asked about begins before its snapshot is hashed: it is bound after its first checks."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`runbook run` checks the hosts first, shows what would be lost, and only then asks."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Sequence

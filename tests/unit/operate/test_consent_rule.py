@@ -1,7 +1,5 @@
 """The rule of consent, and the revisions that it compares."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """What the question of a rollback counts."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Mapping, Sequence

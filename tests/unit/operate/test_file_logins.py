@@ -1,7 +1,5 @@
 """What ``adopt PLAN`` takes from the responder's file, and what a host's copy of the plan cannot bring along."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

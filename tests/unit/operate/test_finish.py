@@ -1,7 +1,5 @@
 """`finish` asks every host whether the cluster serves before it removes the last copy of the data."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 

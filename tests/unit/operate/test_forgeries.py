@@ -4,8 +4,6 @@ The hosts are directories here, asked by the real scripts. The engine was killed
 machine is lost. ``m3`` is the hostile host.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Callable

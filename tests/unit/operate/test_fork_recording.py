@@ -1,7 +1,5 @@
 """A run's record of its forks: what its journal shows, and where it is written."""
 
-from __future__ import annotations
-
 import json
 import threading
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A plan's file as the handle of its run, on the fake hosts: on the first machine, and in a colleague's checkout."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 from unittest import mock

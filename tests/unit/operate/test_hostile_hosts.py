@@ -3,8 +3,6 @@
 The hosts are directories here, asked by the real scripts; ``m3`` is the hostile host.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Callable

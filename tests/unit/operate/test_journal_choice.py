@@ -1,7 +1,5 @@
 """Which copy of a journal wins, on copies in memory. ``test_adopt.py`` and ``test_forgeries.py`` use signed files."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -1,7 +1,5 @@
 """The result is counted from what was replaced, and `finish` keeps what nobody has agreed to lose."""
 
-from __future__ import annotations
-
 import json
 from unittest import mock
 

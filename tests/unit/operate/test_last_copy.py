@@ -1,7 +1,5 @@
 """Approved data that is staged is what runs, and no refusal or rollback removes its last copy."""
 
-from __future__ import annotations
-
 import json
 import threading
 from unittest import mock

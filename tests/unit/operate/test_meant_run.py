@@ -1,7 +1,5 @@
 """A plan's file means the run that its hosts have, whatever this machine remembers."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from pathlib import Path

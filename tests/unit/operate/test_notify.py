@@ -1,7 +1,5 @@
 """Whole runs with webhooks, on the fake hosts: the right events once, and a run that no webhook can hurt."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

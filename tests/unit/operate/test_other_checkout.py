@@ -1,7 +1,5 @@
 """``resume --plan`` with the run's plan from another directory."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A plan's own steps, typed on the fake hosts. Local commands run in a real shell."""
 
-from __future__ import annotations
-
 import io
 import json
 import shlex

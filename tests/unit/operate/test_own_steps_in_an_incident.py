@@ -1,7 +1,5 @@
 """Own steps with absent hosts, failed undos, and output that somebody needs. Typed on the fake hosts."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What may be done with a run, by its journal alone."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -1,7 +1,5 @@
 """The snapshot is hashed beside the loading of what a run needs; neither an error nor Ctrl-C gets lost there."""
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

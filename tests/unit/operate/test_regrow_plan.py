@@ -1,7 +1,5 @@
 """The repair plan that adds the control planes which a restore has left out."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

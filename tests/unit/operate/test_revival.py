@@ -1,7 +1,5 @@
 """Within an outage, `resume` and `rollback` first ask whether it still holds."""
 
-from __future__ import annotations
-
 import re
 from unittest import mock
 

@@ -1,7 +1,5 @@
 """Which host's old data a rollback restores."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.base.errors import Refused, RunbookError, UsageError

@@ -1,7 +1,5 @@
 """A restore plan whose snapshot is in a store, as a responder types it: found, fetched, journalled, taken again."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import json

@@ -4,8 +4,6 @@ A rollback has no source file, and replaces only data that the run has put in pl
 after the outage, so its row is about the result: see test_untold_writes.py.
 """
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The commands after a check that found silent nodes can be typed as they are."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The dry run tries a webhook's port, and posts nothing."""
 
-from __future__ import annotations
-
 import socket
 from dataclasses import replace
 

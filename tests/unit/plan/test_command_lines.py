@@ -1,7 +1,5 @@
 """The commands that people copy and run: complete, and the same from every directory."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 from pathlib import Path

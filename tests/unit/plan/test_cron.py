@@ -1,7 +1,5 @@
 """Schedules in cron's words: as the CronJob controller's own parser reads them, and the gaps between firings."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from datetime import UTC, date, datetime, timedelta

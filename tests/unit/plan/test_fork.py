@@ -1,7 +1,5 @@
 """Which data the recorded forks have given up."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """Addresses in a text are found and replaced as parsed addresses."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.plan.hosts_in_text import mentions, replace_hosts

@@ -1,7 +1,5 @@
 """Names of objects as people type them, and the keys that they mean."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

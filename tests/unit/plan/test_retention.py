@@ -1,7 +1,5 @@
 """Which snapshots are kept: by hand for each tier, and by property for what must never happen."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta, timezone
 
 import pytest

@@ -1,7 +1,5 @@
 """What a store's URL names: one snapshot, or which of all of them; whatever else is said of it is refused, in words."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta, timezone
 
 import pytest

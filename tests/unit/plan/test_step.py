@@ -1,7 +1,5 @@
 """A step that people could not be told about is refused when its class is defined."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

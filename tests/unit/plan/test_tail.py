@@ -1,7 +1,5 @@
 """The end of an output has no secret, wherever it is cut."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.plan.step import REDACTED_TAIL_LENGTH, SCREENFUL, Result

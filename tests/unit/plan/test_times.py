@@ -1,7 +1,5 @@
 """Times and durations as people type them, and as runbook prints them."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 from urllib.parse import quote, quote_plus

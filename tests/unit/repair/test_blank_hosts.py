@@ -1,7 +1,5 @@
 """The check of a newcomer that has none of kubeadm's files."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.control_plane.supervisors.kubeadm import capture, kernel

@@ -1,7 +1,5 @@
 """The rules about former manifests, as the check and triage's search apply them. The host's files are real ones."""
 
-from __future__ import annotations
-
 import json
 import os
 

@@ -1,7 +1,5 @@
 """A renewal never breaks what worked. The scripts use the first openssl on PATH."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

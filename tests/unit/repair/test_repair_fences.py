@@ -1,7 +1,5 @@
 """Which hosts may be fenced, and what is said of an address that stays."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """A fault on m2 blocks the repairs that it would spoil, and no others."""
 
-from __future__ import annotations
-
 import subprocess
 from dataclasses import replace
 from pathlib import Path

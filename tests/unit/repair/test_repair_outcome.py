@@ -1,7 +1,5 @@
 """The check after a repair."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What the check of a repair's quorum says about the data that the repair sets aside."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from unittest.mock import Mock

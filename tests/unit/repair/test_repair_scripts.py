@@ -1,7 +1,5 @@
 """The scripts of the repairs that edit and move files, in a real shell."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Before a repair, a setting in etcd's unit can be ignored unless it endangers data."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.control_plane.supervisors.systemd import scripts

@@ -1,7 +1,5 @@
 """What the checks say of a repair, from etcd's member list. The rules are those of etcd's strict reconfiguration."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.hosts.programs.etcd import Member

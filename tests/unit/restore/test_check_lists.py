@@ -1,7 +1,5 @@
 """A check runs only if an operation lists it."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 

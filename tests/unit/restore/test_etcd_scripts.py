@@ -1,7 +1,5 @@
 """What hosts ask etcd around the outage, with the real ``sh``: a dead one costs no time, a silent one is told of."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

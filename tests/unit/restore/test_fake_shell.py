@@ -4,8 +4,6 @@ Each script runs in a temporary directory with the real tools, and on the fake w
 contents must be the same. The states are enumerated, half-done ones and odd ones included.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import shutil

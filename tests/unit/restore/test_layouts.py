@@ -1,7 +1,5 @@
 """The steps know a host's services only through its supervisor, and tell members from API hosts."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 from unittest import mock

@@ -1,7 +1,5 @@
 """What a step without an undo, and `finish`, ask just before they act."""
 
-from __future__ import annotations
-
 import base64
 import json
 from itertools import takewhile

@@ -1,7 +1,5 @@
 """The manual card, typed into a real shell: it ends where a rollback ends, from every state that a swap can leave."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

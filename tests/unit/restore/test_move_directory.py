@@ -1,7 +1,5 @@
 """The script of ``strategy: new-directory``, with a real shell, on states that the crash sweep cannot reach."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """The edits and the scripts that move a host, on this machine's files."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Where a plan's own steps stand in each kind of restore."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -4,8 +4,6 @@ That user can rename and replace whatever lies in the directory, at any moment. 
 change of an owner or of a mode: every entry that the user can reach is then replaced by a link to a file of root's.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """The shell texts that make a snapshot of old data and remove it again, run by the shells of this machine."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Every step of the procedure: pure, in order, with plan text only where it belongs, undone within its own marks."""
 
-from __future__ import annotations
-
 import builtins
 import os
 import shlex

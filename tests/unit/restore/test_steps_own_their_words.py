@@ -1,7 +1,5 @@
 """What is known of a step stands in its class: no other part of the program names one."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The summary of a dry run, for a scene whose hosts have no etcd that answers."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

@@ -4,8 +4,6 @@ One lie is left out: new data amid a script's old files, with both their kind of
 every backup would show it.
 """
 
-from __future__ import annotations
-
 import gzip
 import os
 import zlib

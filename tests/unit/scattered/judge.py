@@ -1,7 +1,5 @@
 """Compare triage's answer with the writer's record. It reads only the recommended source and the verdict's text."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from dataclasses import dataclass

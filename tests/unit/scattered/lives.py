@@ -4,8 +4,6 @@ Each fork is made by a real etcd, once for all scenes. A scene is a life up to s
 part of its records. The judge knows only the writer's states: which state has led to which.
 """
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 from dataclasses import dataclass, replace

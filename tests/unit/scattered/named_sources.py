@@ -1,7 +1,5 @@
 """Add to a scene what a user may name with ``--snapshot``, kubeadm's copies, and files that are not snapshots."""
 
-from __future__ import annotations
-
 import gzip
 import os
 from collections.abc import Iterator

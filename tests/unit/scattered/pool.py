@@ -5,8 +5,6 @@ Two clones are made of it, and at last it starts empty. Each step stands for an 
 all Leases but one worker's.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shutil

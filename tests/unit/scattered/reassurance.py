@@ -1,7 +1,5 @@
 """Judge that less evidence never gives a more reassuring answer, by the scene's own record."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

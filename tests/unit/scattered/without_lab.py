@@ -1,7 +1,5 @@
 """Triage of a scene in directories that stand for hosts. Each disk is read once for all scenes."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The ways for hosts with a new address, and for hosts with certificates that are not theirs."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.base.plain_data import to_plain

@@ -1,7 +1,5 @@
 """What keeps triage from a way although the named hosts' disks allow it: other hosts, the snapshot, a host's files."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Triage's decision on made-up facts. tests/lab/faults/triage has real clusters."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

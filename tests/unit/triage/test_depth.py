@@ -1,7 +1,5 @@
 """When triage reads large disks, and whom it asks for a hash."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Real members with one log and different data, as after a restore by hand in which each took another backup."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 

@@ -1,7 +1,5 @@
 """An empty cluster stops first, and a fenced host stays stopped."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """`triage PLAN`: what it takes from the team's plan, and what its own plans keep."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The plans that triage writes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Triage's judgement of the disks and the last words of real etcd processes."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Sequence

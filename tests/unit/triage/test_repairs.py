@@ -1,7 +1,5 @@
 """The repair plans that triage writes."""
 
-from __future__ import annotations
-
 import itertools
 from datetime import UTC, datetime
 from pathlib import Path

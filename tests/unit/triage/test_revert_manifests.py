@@ -1,7 +1,5 @@
 """When former manifests are recommended, when they are only offered, and how a killed upgrade shows."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

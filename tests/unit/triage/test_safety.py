@@ -1,7 +1,5 @@
 """Made-up clusters in which the obvious repair would harm the good data."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 from pathlib import Path

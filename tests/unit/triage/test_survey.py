@@ -1,7 +1,5 @@
 """From the hosts' answers to facts: data that was set aside, the member list and hashes."""
 
-from __future__ import annotations
-
 import json
 from array import array
 from dataclasses import replace

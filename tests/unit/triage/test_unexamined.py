@@ -1,7 +1,5 @@
 """No way gives up or overwrites data that triage could not examine."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.control_plane.facts.cause import Cure

@@ -1,7 +1,5 @@
 """A control plane of units has no ConfigMap of kubeadm. A Deployment, or the lack of one, proves nothing alone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a host's own etcd member and API server say."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from runbook.base.untrusted import ParseError

@@ -1,7 +1,5 @@
 """A host's own files and state, and the configuration that a new machine will get."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 

@@ -4,8 +4,6 @@ The comment at the top of a file describes its arguments and its output, and is 
 ``shellcheck -s sh``.
 """
 
-from __future__ import annotations
-
 from runbook.base.shell import Script, load
 
 

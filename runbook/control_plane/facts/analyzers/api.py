@@ -1,7 +1,5 @@
 """Judge each API server, and the admin's writes."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Weigh the flaws of certificates. A service that works has read its files earlier, so their flaws are risks."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What the members' disks, their hashes, their logs and the store of backups show."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from datetime import timedelta

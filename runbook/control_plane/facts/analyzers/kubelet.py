@@ -1,7 +1,5 @@
 """The kubelet and the container runtime, on control planes and on named workers."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator

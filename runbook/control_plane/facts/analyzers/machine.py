@@ -1,7 +1,5 @@
 """A host's disks, memory, clock and kernel."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Judge the members' connections, their metrics and their quota."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.ip_versions import with_port

@@ -1,7 +1,5 @@
 """Judge the Nodes, and the controllers' Leases."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Hosts that are too busy to answer in time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.errors import NextStep

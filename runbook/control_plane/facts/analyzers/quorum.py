@@ -1,7 +1,5 @@
 """Who is a member, who serves, and what etcd refuses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.base.errors import NextStep

@@ -1,7 +1,5 @@
 """Judge the ways to the API: the endpoint, the servers in the services' kubeconfigs, and proxies."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Sequence

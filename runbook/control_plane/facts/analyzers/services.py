@@ -1,7 +1,5 @@
 """Why a static pod or a unit of the control plane is down: the innermost reason, in the service's own words."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Versions that do not belong together: an upgrade that is half done, and a kubelet that was upgraded alone."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """What follows when a part of a host fails, by the IDs of the causes."""
 
-from __future__ import annotations
-
 from runbook.plan.services import API_SERVER, CONTROLLERS, ETCD
 
 CONTROLLER_EFFECTS = ("leases-stale",)

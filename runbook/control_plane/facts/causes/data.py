@@ -1,7 +1,5 @@
 """The causes in etcd's data, and in its backups."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from runbook.control_plane.facts.cause import Cause, Cure, Layer, Need, Problem, ProblemSeverity

@@ -4,8 +4,6 @@ etcd's messages are those of 3.5 to 3.7 (``etcdmain/etcd.go``, ``etcdserver/boot
 ``corrupt.go``, ``storage/backend``, ``storage/wal``), of raft's ``log.go``, and of bbolt.
 """
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.cause import FILE_PATTERN, FLAG_PATTERN, NEEDS_TO_START, Cause, Cure, Layer, LogKind
 
 CERTIFICATE_UNUSABLE = Cause(

@@ -3,8 +3,6 @@
 The patterns are from ``cmd/kubelet`` and ``pkg/kubelet`` in Kubernetes, from containerd, and from runc.
 """
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.cause import NEEDS_TO_START, Cause, Cure, Layer, LogKind, ProblemSeverity
 from runbook.control_plane.facts.causes.consequences import KUBELET_EFFECTS, NODE_EFFECTS
 from runbook.control_plane.supervisors.kubeadm.kernel import TURN_SWAP_OFF, USE_CGROUP_V2

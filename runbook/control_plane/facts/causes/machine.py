@@ -1,7 +1,5 @@
 """Causes in a host's operating system. The patterns are the words of strerror and of the kernel."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.cause import NEEDS_TO_START, Cause, Cure, Layer, LogKind, Need, ProblemSeverity
 from runbook.control_plane.facts.causes.consequences import ETCD_EFFECTS, KUBELET_EFFECTS, NODE_EFFECTS
 

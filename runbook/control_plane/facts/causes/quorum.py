@@ -1,7 +1,5 @@
 """The causes in etcd's membership, quorum and alarms."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.cause import Cause, Cure, Layer, Need, Problem, ProblemSeverity
 from runbook.control_plane.facts.records.kubelet import KUBELET
 from runbook.plan.services import API_AND_CONTROLLERS, COMPONENTS, ETCD

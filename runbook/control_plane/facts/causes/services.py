@@ -1,7 +1,5 @@
 """Causes in the manifests or units of the control plane, and in what the kubelet does with its pods."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.cause import (
     FILE_PATTERN,
     IMAGE_PATTERN,

@@ -1,7 +1,5 @@
 """Ask each host's own API server whether it is ready, why not, and whether it can read Secrets."""
 
-from __future__ import annotations
-
 import re
 
 from runbook.base.shell import load

@@ -1,7 +1,5 @@
 """Read a host's certificates, and try their keys and their CAs."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

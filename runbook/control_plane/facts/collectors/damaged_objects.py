@@ -1,7 +1,5 @@
 """Find the stored values that keep an API server from listing a kind. The API server's error names no key."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

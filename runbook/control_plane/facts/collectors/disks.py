@@ -1,7 +1,5 @@
 """Ask a host about the file systems that the control plane, or a run, writes to."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Ask a host for the data that `runbook finish` has kept."""
 
-from __future__ import annotations
-
 from runbook.control_plane.facts.collecting import Collecting, Collector, Cost, Visit
 from runbook.hosts.commands import is_node
 from runbook.hosts.programs import kept_data

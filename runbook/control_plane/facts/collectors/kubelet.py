@@ -1,7 +1,5 @@
 """Ask a control plane or a worker about its kubelet and its container runtime."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Ask a host about its operating system."""
 
-from __future__ import annotations
-
 import time
 
 from runbook.base.redaction import redact

@@ -1,7 +1,5 @@
 """Ask each etcd member for its status, its metrics and what fills it, and try its connections to the others."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import re

@@ -4,8 +4,6 @@ A Lease's time is by its holder's clock. So that time only spares the wait if it
 and a Lease is stale only if it has not changed while it was watched.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Send a request with each kubeconfig to the server that it names, as kubectl, the kubelet and the controllers do."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

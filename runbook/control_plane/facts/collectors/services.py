@@ -1,7 +1,5 @@
 """Look at a host's services, and read their recent errors: one that is ready, or leads, may still not work."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.base.redaction import redact

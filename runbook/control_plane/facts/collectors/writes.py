@@ -3,8 +3,6 @@
 The writes are dry runs, which pass authorization and admission, and store nothing.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

@@ -3,8 +3,6 @@
 A plan names another tool's file and its checksum, so a backup that cron writes in the meantime cannot take its place.
 """
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 from collections.abc import Callable, Iterator, Sequence

@@ -4,8 +4,6 @@ Triage reads every copy, because it explains each one. Here only a later state o
 cannot be one is left unread.
 """
 
-from __future__ import annotations
-
 import posixpath
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence

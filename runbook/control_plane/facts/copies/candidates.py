@@ -1,7 +1,5 @@
 """Describe a snapshot as a source for a plan, and open such a source."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Find the recent deletions in a log that are worth a restore, and tell which of them belong to one accident."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import re

@@ -1,7 +1,5 @@
 """The disks that compete for a restore: the members' own, and the directories that people or runs have set aside."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Leave the choice to a person if a member that the election has ruled out has objects from after its fork."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 

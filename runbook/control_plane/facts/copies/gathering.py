@@ -1,7 +1,5 @@
 """Gather every copy of the data for the ranking: the members' disks, set-aside directories, backups and logs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Count the votes of the members' revisions and hashes. Only a majority of the voters can outvote a member. Pure."""
 
-from __future__ import annotations
-
 import zlib
 from collections import Counter
 from collections.abc import Mapping, Sequence

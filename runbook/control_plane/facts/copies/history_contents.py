@@ -1,7 +1,5 @@
 """Compare competing histories: how old each one is, and which objects only it has. No value is kept."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Judge the members' disks: which are verified, which have the cluster's history, and what was deleted in it."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

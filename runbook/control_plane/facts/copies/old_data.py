@@ -1,7 +1,5 @@
 """Whether the members' own data is older than a copy beside it, although a quorum runs or could start on it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

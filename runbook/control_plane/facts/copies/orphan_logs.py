@@ -1,7 +1,5 @@
 """Apply the logs of members without a usable database to the best copy that they continue."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What a store with snapshots of runbook has for a restore: the last snapshot of each history, and the shipped log."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

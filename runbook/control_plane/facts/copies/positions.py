@@ -1,7 +1,5 @@
 """Read where a backup stands in its Raft log from a few of its pages, so that it need not be downloaded."""
 
-from __future__ import annotations
-
 import contextlib
 
 from runbook.plan.snapshot_url import PACKED_SUFFIXES

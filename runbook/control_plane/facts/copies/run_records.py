@@ -1,7 +1,5 @@
 """Which data a run has put in place or replaced, by its files on the hosts. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Find the last snapshot of each history among a cluster's snapshots of runbook, with few downloads."""
 
-from __future__ import annotations
-
 import bisect
 import itertools
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Whether a cluster can give a new member its data. Until its first Raft snapshot, a leader sends only its log."""
 
-from __future__ import annotations
-
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.snapshots.etcd_files.format.bolt_writer import write_snapshot

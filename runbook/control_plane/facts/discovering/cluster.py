@@ -1,7 +1,5 @@
 """Ask which members and Nodes the cluster has, and what it is called."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from runbook.base.text import printable

@@ -1,7 +1,5 @@
 """Look at the data and the backups on a host. Only a restore and its plan need them."""
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Find a host's manifests, units and tools, and the run that has locked it."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import time

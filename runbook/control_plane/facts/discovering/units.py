@@ -1,7 +1,5 @@
 """Find the units of a host that has no etcd.yaml: that of its etcd member, and that of its API server. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What the collectors found, as frozen data that can be saved. No saved fact holds a secret."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 

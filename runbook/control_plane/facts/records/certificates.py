@@ -1,7 +1,5 @@
 """A host's certificates, keys and kubeconfigs. Of a private key, only a digest is known."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """What a client gets. An ``error`` is "" for a request that succeeded; one that failed was sent twice."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

@@ -1,7 +1,5 @@
 """etcd's members and their data."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from enum import StrEnum
 from urllib.parse import quote

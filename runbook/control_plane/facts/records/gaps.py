@@ -1,7 +1,5 @@
 """What the survey has left out, and what the checks had against the plans of a triage."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

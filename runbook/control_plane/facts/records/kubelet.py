@@ -1,7 +1,5 @@
 """The kubelet and the container runtime of one host. Times are in seconds."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 KUBELET = "kubelet"

@@ -1,7 +1,5 @@
 """The operating system of one host: disks, memory, clock, name and addresses, and the kernel's log."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """What an etcd member says of itself, and whether it reaches its peers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from runbook.base.text import listed, plural, size

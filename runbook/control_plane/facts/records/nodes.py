@@ -1,7 +1,5 @@
 """The Nodes, and the Leases of the kubelets and the controllers."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -1,7 +1,5 @@
 """A host that is too busy to answer in time."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from runbook.base.text import plural

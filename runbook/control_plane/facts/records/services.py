@@ -3,8 +3,6 @@
 The manifests' texts are left out, because they may have credentials and facts are saved.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from runbook.control_plane.supervisors.observation import Observation, Service

@@ -1,7 +1,5 @@
 """What the hosts say of their cluster before there is a plan. It may hold secrets, and is not saved."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field

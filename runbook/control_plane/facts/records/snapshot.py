@@ -1,7 +1,5 @@
 """What is known of a snapshot, and of the other copies of the data that triage has found."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 

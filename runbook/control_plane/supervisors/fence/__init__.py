@@ -5,8 +5,6 @@ A fence is made of files outside the run's directory, so it outlasts the run: ea
 with ``lift``, and ends with :func:`lift` for the rest, so that a virtual IP returns only to a host that serves.
 """
 
-from __future__ import annotations
-
 from urllib.parse import urlsplit
 
 from runbook.base.shell import Script, load

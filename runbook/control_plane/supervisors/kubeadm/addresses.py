@@ -1,7 +1,5 @@
 """The files in which a kubeadm host has addresses, and how each one changes. Pure; edits raise ParseError."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial

@@ -4,8 +4,6 @@ A new machine gets just the files that the control plane needs, as from one of r
 configurations are in the snapshot.
 """
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 from collections.abc import Sequence

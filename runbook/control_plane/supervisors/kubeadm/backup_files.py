@@ -4,8 +4,6 @@ In these copies, a name says which file it is; :mod:`scattered_keys` is for othe
 Each copy's files get the paths that they had on the host.
 """
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 import re

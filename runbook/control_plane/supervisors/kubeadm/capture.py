@@ -3,8 +3,6 @@
 The host first shows its manifests. Each sequel asks for the files that the answers so far name.
 """
 
-from __future__ import annotations
-
 import base64
 import posixpath
 import re

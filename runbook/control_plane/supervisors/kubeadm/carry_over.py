@@ -4,8 +4,6 @@ Anybody who could create pods in kube-system could forge a mirror pod, and a sta
 what it finds in the plan, where people can review it, and a run takes only what is listed.
 """
 
-from __future__ import annotations
-
 import hmac
 import json
 import posixpath

@@ -1,7 +1,5 @@
 """Compare the bundles of a cluster's hosts, and complete one with the others. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 

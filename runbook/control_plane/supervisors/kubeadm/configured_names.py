@@ -1,7 +1,5 @@
 """The names that kubeadm's configuration gives an API server's certificate. That server may be down for want of it."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """What a bundle's manifests and kubeadm's configuration say, and what they become on a new machine. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """What a host without kubeadm's files gets from a serving member, the donor, in a repair. Pure."""
 
-from __future__ import annotations
-
 import stat
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Decide whether a bundle and a snapshot make a working cluster together. No message has a value of either."""
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 from collections.abc import Iterator, Sequence

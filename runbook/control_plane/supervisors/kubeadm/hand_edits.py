@@ -3,8 +3,6 @@
 A manifest is plain data here. All names that these functions return can be shown: none has a value in it.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 import re

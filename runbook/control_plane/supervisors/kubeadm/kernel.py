@@ -1,7 +1,5 @@
 """What a kubelet refuses in a new machine's kernel: swap, and cgroup v1. kubeadm's own preflight is not run there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """A kubelet's own settings, which no ConfigMap has, and what another host gets of them. Pure."""
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 import re

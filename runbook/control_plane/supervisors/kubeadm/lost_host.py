@@ -1,7 +1,5 @@
 """Read from a snapshot what one of its control planes was: its name, its address, and its static pods."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator, Mapping

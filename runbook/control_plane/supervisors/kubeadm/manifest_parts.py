@@ -3,8 +3,6 @@
 A manifest is plain data here. The name of a part can be shown, because it never contains a value.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 import re

@@ -4,8 +4,6 @@ A kubelet publishes each static pod in the API as a mirror pod. On the way, the 
 admission add fields that the manifest never had.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

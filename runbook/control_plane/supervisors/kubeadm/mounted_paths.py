@@ -1,7 +1,5 @@
 """Find the host paths that the static pods mount, and that neither the bundle nor kubeadm provides. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Find the paths that a container's settings name, and those that its configuration files name. Pure."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator

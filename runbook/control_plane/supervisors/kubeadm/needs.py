@@ -3,8 +3,6 @@
 The answer grows with the bundle: manifests name files, and those files name others.
 """
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 import re

@@ -1,7 +1,5 @@
 """Commands and probes that make a control-plane host of a new machine, and that empty it again."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import replace
 from functools import partial

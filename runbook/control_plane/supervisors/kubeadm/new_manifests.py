@@ -4,8 +4,6 @@ It writes them for the lost host, in a dry run, and :mod:`carry_over` adds what 
 they are checked and adapted like those of any bundle.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import posixpath

@@ -3,8 +3,6 @@
 A copy of a manifest keeps the edits by hand, which kubeadm's own manifests would lack. Functions raise ParseError.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from collections.abc import Collection, Iterator

@@ -1,7 +1,5 @@
 """kubeadm's pairs of certificate and key, and what a new one for a host says. Pure; functions raise ParseError."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import posixpath

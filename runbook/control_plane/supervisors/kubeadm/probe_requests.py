@@ -1,7 +1,5 @@
 """Find out whether one of kubeadm's four programs listens where a probe asks. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

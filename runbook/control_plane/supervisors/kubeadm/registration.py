@@ -1,7 +1,5 @@
 """The last actions on a host that kubeadm has set up in this run. On any other host, they do nothing."""
 
-from __future__ import annotations
-
 import json
 
 from runbook.base.shell import load

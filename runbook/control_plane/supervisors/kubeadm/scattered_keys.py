@@ -3,8 +3,6 @@
 Paths only settle what the content leaves open. No message has any part of a key.
 """
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 import re

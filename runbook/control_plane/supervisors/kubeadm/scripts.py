@@ -1,7 +1,5 @@
 """The shell scripts for bundles and new machines. Each can be run again after an interruption at any point."""
 
-from __future__ import annotations
-
 from runbook.base.shell import Script, load
 from runbook.control_plane.supervisors.static_pods.blank_host import FUNCTIONS, TAKE_BACK_SCRIPT
 from runbook.control_plane.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT

@@ -1,7 +1,5 @@
 """Read a stored snapshot's bundle: to build new machines from it, or to judge it."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace

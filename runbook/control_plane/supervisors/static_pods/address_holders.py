@@ -1,7 +1,5 @@
 """Find the static pods that hold a virtual IP. A ``text`` is the output of ``manifest_files.READ_SCRIPT``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from itertools import pairwise
 

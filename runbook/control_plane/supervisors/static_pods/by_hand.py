@@ -1,7 +1,5 @@
 """Lines for a root shell that stop and start static pods, for a host on which a rollback cannot continue."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base.pasting import comment, format_word

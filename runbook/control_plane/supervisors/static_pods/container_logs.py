@@ -1,7 +1,5 @@
 """How a container has ended, from the answers of crictl. Pure."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Collection

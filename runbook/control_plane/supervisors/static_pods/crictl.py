@@ -1,7 +1,5 @@
 """Parsers for crictl: the containers of a host and the sandboxes of its pods, as typed data."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json

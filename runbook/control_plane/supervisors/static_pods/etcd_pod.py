@@ -1,7 +1,5 @@
 """Dangers of etcd's static pod for restored data, judged by its settings; shared by the checks and ``init``."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator
 

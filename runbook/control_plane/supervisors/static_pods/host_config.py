@@ -1,7 +1,5 @@
 """Turn a host's static pods into the configuration that does not depend on a supervisor."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Read and change the hostPaths of a static pod's volumes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from runbook.base.untrusted import ParseError, from_yaml

@@ -1,7 +1,5 @@
 """Edit the texts of manifests, and of etcd's configuration file. All functions are pure, and raise ParseError."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Read a host's manifests directory, with the files and variables to which the manifests refer."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 A file that is mounted by itself keeps its old content in the container after a rename, and kube-vip reads it only once.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Collection, Iterator
 from functools import partial

@@ -3,8 +3,6 @@
 This is the only parser of manifests: every check and every command takes flags, paths and names from here.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The user of a unit's process, and the directories that systemd prepares for it; see systemd.exec(5)."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 

@@ -1,7 +1,5 @@
 """Turn a host's units into the configuration that does not depend on a supervisor."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping

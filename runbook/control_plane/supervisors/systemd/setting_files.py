@@ -1,7 +1,5 @@
 """Find the files of a unit that have one of its flags or variables."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator

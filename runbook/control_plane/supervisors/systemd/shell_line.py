@@ -4,8 +4,6 @@ The packages of the Red Hat family start etcd as ``/bin/bash -c "GOMAXPROCS=$(np
 executed here: a value that only a shell can compute is marked, and refused if runbook needs that setting.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence

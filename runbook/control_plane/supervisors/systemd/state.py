@@ -1,7 +1,5 @@
 """Whether a unit runs, and how its last process has ended: for the control plane's units, a kubelet and a runtime."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from runbook.base.redaction import redact

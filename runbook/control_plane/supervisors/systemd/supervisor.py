@@ -1,7 +1,5 @@
 """The supervisor of systemd's units."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial

@@ -3,8 +3,6 @@
 Sources: systemd.syntax(7), systemd.service(5) under "Command lines", and ``EnvironmentFile=`` in systemd.exec(5).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

@@ -1,7 +1,5 @@
 """Read a host's units: their state, their files, and the command line and variables of their next start."""
 
-from __future__ import annotations
-
 import base64
 import posixpath
 import re

@@ -4,8 +4,6 @@ Each webhook has its own thread, so that a silent one does not delay the others.
 deliveries. The engine's thread reads them at the end, and writes the failed ones to the journal.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import threading

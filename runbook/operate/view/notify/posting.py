@@ -3,8 +3,6 @@
 An exception of the libraries may contain the URL or a header, which are credentials. So it is turned into a fault here.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import threading

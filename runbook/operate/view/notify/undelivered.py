@@ -1,7 +1,5 @@
 """The events that a webhook did not get, from the journal."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

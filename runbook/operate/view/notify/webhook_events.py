@@ -3,8 +3,6 @@
 A notification contains only names, times and our own sentences: no text from a host, and none from the plan.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, replace
 from datetime import datetime

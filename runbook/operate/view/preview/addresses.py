@@ -1,7 +1,5 @@
 """What the preview and the question say of new addresses, and of a new endpoint."""
 
-from __future__ import annotations
-
 from runbook.base.text import listed
 from runbook.control_plane.supervisors.kubeadm import addresses
 from runbook.plan.plan import Plan

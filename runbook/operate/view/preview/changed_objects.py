@@ -1,7 +1,5 @@
 """The rows about the objects that a restore or a rollback changes: by kind, by namespace, and the hazards."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

@@ -3,8 +3,6 @@
 If a finding blocks, the steps are left out, and the error that follows has that finding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.layout import Screen

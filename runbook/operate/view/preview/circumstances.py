@@ -1,7 +1,5 @@
 """The rows above the warnings of a restore, which its prompt and its dry run share."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base.text import group_hosts_by_message, listed, size

@@ -3,8 +3,6 @@
 They need only findings, so the report and `adopt` can show them again from a journal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import Any

@@ -3,8 +3,6 @@
 The digest is the same as in the text for people; ``run --approve`` compares it.
 """
 
-from __future__ import annotations
-
 from dataclasses import asdict
 from typing import Any
 

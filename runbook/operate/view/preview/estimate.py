@@ -1,7 +1,5 @@
 """How long a restore will take, from an earlier run of the same plan or from test data. Nothing is guessed."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from contextlib import suppress

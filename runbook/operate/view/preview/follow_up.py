@@ -1,7 +1,5 @@
 """The work by hand after a restore. An item has ``why``, ``on`` (hosts), ``command`` and ``when`` (a condition)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed

@@ -1,7 +1,5 @@
 """What the preview and the question say of a restore on new machines, where that differs from another restore."""
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import asdict
 from typing import Any

@@ -1,7 +1,5 @@
 """What a restore does not bring back, for the preview and the report."""
 
-from __future__ import annotations
-
 NEVER_RESTORED = (
     "data on persistent volumes: it does not change, and deleted volumes stay deleted",
     "container images, and the files and logs of containers",

@@ -1,7 +1,5 @@
 """A plan's own steps in the preview, and above the confirmation prompt."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from runbook.base.layout import Screen

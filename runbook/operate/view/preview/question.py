@@ -1,7 +1,5 @@
 """The text above the confirmation prompt of a restore: only what could change the answer."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base.layout import Screen

@@ -1,7 +1,5 @@
 """Format commands for display: quoted for a shell, constant scripts by name, secrets masked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeGuard
 

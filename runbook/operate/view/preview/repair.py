@@ -1,7 +1,5 @@
 """What the preview and the question say of a repair, where that differs from a restore."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base.layout import Screen

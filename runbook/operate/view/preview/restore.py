@@ -1,7 +1,5 @@
 """What a restore puts at stake: the source and its age, the loss, newer data, and whether a rollback is possible."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any

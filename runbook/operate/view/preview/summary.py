@@ -3,8 +3,6 @@
 At most 60 lines for three hosts. ``text`` has every command and every script; the digest covers them all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from runbook.base.layout import Screen

@@ -3,8 +3,6 @@
 What matters least comes first, because the responder sees the end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 

@@ -1,7 +1,5 @@
 """The preview for people: hosts, steps, barriers, the outage, the undo, every command, the digest."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """What a run is doing now, in one phrase: hosts that do not answer, uploads, or the reason for a wait."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from datetime import datetime
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Progress as JSON lines, for programs."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import threading

@@ -1,7 +1,5 @@
 """The keyboard during the live view: typed keys are not echoed into the drawing, but passed on."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import select

@@ -1,7 +1,5 @@
 """Listeners for the journal's lines, which show a run's progress to people and programs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol

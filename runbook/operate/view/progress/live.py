@@ -3,8 +3,6 @@
 Messages are printed above the drawing, so they stay in the terminal's scrollback.
 """
 
-from __future__ import annotations
-
 import contextlib
 import textwrap
 import threading

@@ -1,7 +1,5 @@
 """A running command of the plan's own steps, in one phrase: its hosts, its time left, and its latest line."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from runbook.base.clock import seconds_between

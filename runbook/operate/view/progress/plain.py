@@ -1,7 +1,5 @@
 """Progress as lines of text, for output that cannot be redrawn."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Iterator

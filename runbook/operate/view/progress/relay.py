@@ -6,8 +6,6 @@ thread. When the queue is full, the oldest entries are dropped and counted. A re
 place of the missing entries, and then the newest entries in order.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import threading

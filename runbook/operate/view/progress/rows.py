@@ -1,7 +1,5 @@
 """The table of a run's progress: a row for each step, a mark for each host."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime

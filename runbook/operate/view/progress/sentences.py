@@ -1,7 +1,5 @@
 """Messages about steps, findings, outages and hosts that do not answer."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from runbook.base.clock import seconds_between

@@ -1,7 +1,5 @@
 """The table of the live view, made to fit: short titles, hosts as columns or as marks, and folded steps."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

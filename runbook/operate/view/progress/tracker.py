@@ -1,7 +1,5 @@
 """Follow a run's journal for people: a mark for each step on each host, and messages for notable events."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

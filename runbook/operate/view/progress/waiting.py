@@ -1,7 +1,5 @@
 """Messages during a wait: the current question, or the progress of a snapshot from a host or a store."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 import time

@@ -1,7 +1,5 @@
 """What a person should know and do after a restore: the lost changes, and the work that runbook does not do."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Iterator, Mapping

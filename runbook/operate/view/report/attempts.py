@@ -1,7 +1,5 @@
 """Every attempt to do or undo a step, and every command on a host, from the journal."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime

@@ -3,8 +3,6 @@
 Pure geometry, in pixels from the top. The list has rows of the same height, so each row is connected with its time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime

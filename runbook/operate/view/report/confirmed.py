@@ -3,8 +3,6 @@
 `resume` does not ask again unless more is at stake. So whoever takes a run over must be able to read what was accepted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime

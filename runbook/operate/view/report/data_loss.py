@@ -1,7 +1,5 @@
 """What was lost by a run: changes since the snapshot, or changes that a rollback discarded."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any

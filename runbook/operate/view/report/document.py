@@ -1,7 +1,5 @@
 """The report of a run, from its journal: actions with host and time, observations, and remaining work."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """The edits of the restored objects in the result, and the task that each one gives."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from functools import partial

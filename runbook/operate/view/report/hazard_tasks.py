@@ -1,7 +1,5 @@
 """The work by hand for the hazards of the data that now serves."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ Content-Security-Policy in the page forbids everything but its own style sheet. 
 terminal or a mail can damage it.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

@@ -3,8 +3,6 @@
 They say "nothing" or "no object" only for a complete count, or if no data was replaced.
 """
 
-from __future__ import annotations
-
 from runbook.base.text import format_timestamp, listed, plural
 from runbook.operate.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, RunLoss, describe_writes_in
 from runbook.plan.stakes import Loss

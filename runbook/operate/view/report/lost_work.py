@@ -1,7 +1,5 @@
 """Which runs have replaced the data with the work that is lost after a restore."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from itertools import takewhile

@@ -1,7 +1,5 @@
 """The report as Markdown. Text from plans, hosts and people is escaped, so that it is never markup."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

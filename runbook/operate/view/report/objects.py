@@ -1,7 +1,5 @@
 """The objects of an undelete or a revert, for its report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.text import printable

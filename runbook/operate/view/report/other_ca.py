@@ -1,7 +1,5 @@
 """The work by hand after a snapshot with another CA than the hosts' was restored."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.pasting import format_command

@@ -1,7 +1,5 @@
 """The report on a terminal: its Markdown is rendered as plain text that fits the width."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The way back from the advice to suspend an admission webhook during a restore."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Who may read the page: the token in the printed URL, the cookie that replaces it, and the names of this machine."""
 
-from __future__ import annotations
-
 import re
 import secrets
 from dataclasses import dataclass, field

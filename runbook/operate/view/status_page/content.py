@@ -1,7 +1,5 @@
 """The text of the page, from a run's journal. The page and the stream of its changes both use this text."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

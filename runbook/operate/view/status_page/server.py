@@ -1,7 +1,5 @@
 """The server of the page: two paths, read-only. It logs nothing, because the first URL has the token."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import ssl

@@ -1,7 +1,5 @@
 """Check that the bundle fits the snapshot and the plan."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

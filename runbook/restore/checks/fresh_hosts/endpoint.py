@@ -1,7 +1,5 @@
 """Check that the old cluster answers no more, and that something will serve the endpoint for the new kubelets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

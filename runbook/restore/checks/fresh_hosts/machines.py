@@ -1,7 +1,5 @@
 """Check that the hosts are new machines, with the programs and the images that a control plane needs."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass

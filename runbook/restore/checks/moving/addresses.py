@@ -1,7 +1,5 @@
 """Check that each host has its new address, can sign for it, and has no twin at the old one."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """After a move, check that the cluster reaches the hosts, and that clients and workers reach the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from urllib.parse import quote

@@ -1,7 +1,5 @@
 """Check for admission webhooks in the snapshot that would refuse writes to the restored cluster."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby

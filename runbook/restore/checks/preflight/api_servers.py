@@ -4,8 +4,6 @@ The run cannot stop one that the plan lacks, and that would write to the restore
 Each API server keeps a key with its address in etcd, under a lease of 15 seconds.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain

@@ -1,7 +1,5 @@
 """Check certificates: dates, addresses, keys, issuers, and the CAs that hosts share. The survey finds the flaws."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any, ClassVar

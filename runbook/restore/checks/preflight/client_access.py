@@ -1,7 +1,5 @@
 """Check that the steps' etcdctl and kubectl commands work on each host, with a certificate that etcd accepts."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Check for Cluster API, whose health checks replace a machine while its Node is missing or not Ready."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Iterator
 

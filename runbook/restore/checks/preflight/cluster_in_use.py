@@ -1,7 +1,5 @@
 """Keep an empty cluster's data, or another cluster's, from replacing a serving cluster that is in use."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed, plural

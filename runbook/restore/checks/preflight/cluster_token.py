@@ -1,7 +1,5 @@
 """Check that the new cluster's token is new. Otherwise both clusters have the same IDs, and old members may join."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.control_plane.checks.facts.cluster import STATUS

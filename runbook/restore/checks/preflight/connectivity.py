@@ -1,7 +1,5 @@
 """Check that hosts can be reached as root, resolve each other's names, and agree on the time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit

@@ -1,7 +1,5 @@
 """Check the data directory: that a rename can swap it, its owner, mode and label, and leftovers of earlier runs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Check that etcd's disk is mounted, that its open database can be saved, and that no disk of a run is failing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed, size

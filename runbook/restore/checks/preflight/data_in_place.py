@@ -1,7 +1,5 @@
 """See which data each member has, without reading it. The last look compares that with what was seen earlier."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

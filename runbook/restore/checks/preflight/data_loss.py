@@ -4,8 +4,6 @@ The keys of the cluster's newest running member are compared with those of the s
 cluster goes on writing, so ``runbook.operate.wrap_up.loss_count`` counts again afterwards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime

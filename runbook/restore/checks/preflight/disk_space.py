@@ -1,7 +1,5 @@
 """Check that the snapshot fits on the disks, beside the old data."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Check that this is a control plane that runbook can restore, with etcd on the hosts that the plan names."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from runbook.base.text import listed

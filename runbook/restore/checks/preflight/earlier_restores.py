@@ -1,7 +1,5 @@
 """The revisions that this machine's runs have seen in a cluster. After a total loss, only their journals know."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ providers, the names of keys, and the names and sockets of KMS plugins. None of 
 clear text before each value.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator, Mapping, Sequence

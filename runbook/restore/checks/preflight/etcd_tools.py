@@ -1,7 +1,5 @@
 """Check the programs on the hosts: installed, with the options that the steps need, and in matching versions."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass

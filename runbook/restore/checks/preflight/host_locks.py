@@ -1,7 +1,5 @@
 """Check that nobody else works on a host: no other run, no backup, no upgrade and no restore by hand."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.base import formats

@@ -1,7 +1,5 @@
 """Ask whether kubeadm can set up a host, for a new cluster or as a new member."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Check that the run cannot take away the address through which it reaches a host."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.control_plane.checks import concerns

@@ -4,8 +4,6 @@ If one of three members is restored alone, there are two clusters that both acce
 take part.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 

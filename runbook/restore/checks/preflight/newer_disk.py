@@ -1,7 +1,5 @@
 """Keep a backup that runbook has chosen from replacing newer data that the hosts still have."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections.abc import Collection, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Check that what a store's URL selects is of this cluster, and the newest data there is."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta

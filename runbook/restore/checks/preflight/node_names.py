@@ -4,8 +4,6 @@ kubeadm gives both the same name, but a member can have any name. The kubelet ap
 each static pod, so the host's runtime has it. From other hosts, a node is identified by its addresses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from runbook.base import untrusted

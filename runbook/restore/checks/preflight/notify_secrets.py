@@ -1,7 +1,5 @@
 """Check that this machine has the secrets of the plan's webhooks. Nothing is posted to them here."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Check that the hosts reach each other's peer ports, and find the addresses through which clients reach the API."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from urllib.parse import urlsplit
 

@@ -1,7 +1,5 @@
 """List the edits that the run would make to protect volumes and finished Jobs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

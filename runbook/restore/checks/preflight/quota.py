@@ -1,7 +1,5 @@
 """Check that the restored data fits in etcd's quota, above which writes fail."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

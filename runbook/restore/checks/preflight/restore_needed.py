@@ -1,7 +1,5 @@
 """Check whether the cluster works. Then a restore may be the wrong remedy."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 

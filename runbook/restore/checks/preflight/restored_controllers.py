@@ -1,7 +1,5 @@
 """Check for GitOps controllers and autoscalers that the restored data will start."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.text import list_first_few

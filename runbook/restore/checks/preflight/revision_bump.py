@@ -1,7 +1,5 @@
 """Check that the restored revision will be higher than any that clients have seen."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator, Mapping, Sequence

@@ -7,8 +7,6 @@ or from the path in the plan.
 ``WayBack`` only finds possible sources. ``KeptServer`` confirms, before anything is stopped, that a server was kept.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

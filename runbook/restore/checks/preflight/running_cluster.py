@@ -1,7 +1,5 @@
 """Which Kubernetes cluster each running etcd holds, and whether that is the snapshot's cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.control_plane.checks.facts.cluster import STATUS, member_statuses

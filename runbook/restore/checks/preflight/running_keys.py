@@ -1,7 +1,5 @@
 """The keys of the members that run, and which of these members have the cluster that is restored."""
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Judge the access of the services' users as it will be once a plan has done its part. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

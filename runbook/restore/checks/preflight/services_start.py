@@ -1,7 +1,5 @@
 """Check that nothing is known to keep the services from starting, whatever their data is."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any

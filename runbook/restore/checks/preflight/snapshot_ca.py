@@ -1,7 +1,5 @@
 """Check that the CA in the snapshot's objects is the hosts'. A cluster that was installed anew has another."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.text import listed

@@ -4,8 +4,6 @@ A snapshot on a node's disk is downloaded in parallel with the other checks, int
 (``runbook.base.scratch``).
 """
 
-from __future__ import annotations
-
 import subprocess
 import time
 from abc import abstractmethod

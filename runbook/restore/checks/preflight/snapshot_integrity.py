@@ -1,7 +1,5 @@
 """Check that the snapshot is intact before it reaches any host's run directory."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 

@@ -3,8 +3,6 @@
 With client-cert-auth, etcd takes a certificate's common name as the user. An API server has no other way to log in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.text import list_first_few, printable

@@ -1,7 +1,5 @@
 """Check whether sudo keeps a copy of what a run sends and fetches."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.hosts import sudo_records

@@ -1,7 +1,5 @@
 """Check that the plan's programs are built for the hosts. That an upload runs on this machine says nothing about it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 

@@ -4,8 +4,6 @@ If one of three members is restored alone while two are running, there are two c
 hosts is no such case, although its snapshot names running members.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

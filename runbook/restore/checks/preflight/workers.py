@@ -1,7 +1,5 @@
 """Name the workers that the plan lacks, and note which workers work, so that the final checks wait only for those."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 

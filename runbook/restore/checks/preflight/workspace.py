@@ -1,7 +1,5 @@
 """Check that only root can change a run's files on a host: the saved manifests will run as root again."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

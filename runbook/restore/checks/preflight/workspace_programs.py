@@ -1,7 +1,5 @@
 """Check that programs can run in a run's directory. Hardened hosts mount ``/var`` with noexec."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed, printable

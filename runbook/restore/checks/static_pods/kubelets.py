@@ -1,7 +1,5 @@
 """Check the kubelet and the container runtime of each host, and the owner that the plan names."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base import untrusted

@@ -4,8 +4,6 @@ The steps remove the manifests, then wait until crictl's runtime has no such con
 process of another runtime, or of systemd, would keep its port, and the run would halt halfway.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ The steps stop a component by removing its manifest, then wait until the runtime
 name. They would not see a pod with another name, and not wait for it.
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 

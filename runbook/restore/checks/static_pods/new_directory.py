@@ -1,7 +1,5 @@
 """Check what ``strategy: new-directory`` needs: one hostPath to edit, and a data directory that can be set aside."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import astuple
 

@@ -1,7 +1,5 @@
 """Check that the steps can stop, edit and start each unit, and that etcd's unit agrees with the plan."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.text import listed

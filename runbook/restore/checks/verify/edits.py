@@ -1,7 +1,5 @@
 """After a restore or a late rollback, check that every edit of a volume or a Job was written."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from runbook.base.text import list_first_few, plural

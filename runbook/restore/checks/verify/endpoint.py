@@ -1,7 +1,5 @@
 """After the restore, ask the API at the addresses that its clients use, such as a virtual IP or a load balancer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ During the outage, the members are compared at the restored revision. The API se
 minutes, so this check uses a current one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import plural

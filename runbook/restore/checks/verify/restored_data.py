@@ -1,7 +1,5 @@
 """After the restore, check that clients get the restored data: an API server may use another etcd than the plan's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """After the restore, look once more for members outside the plan: their hosts may have booted during the outage."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """After the restore, look which of the usual work by hand applies to this cluster."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

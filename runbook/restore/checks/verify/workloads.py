@@ -1,7 +1,5 @@
 """After the restore, check that the cluster works. Checks are repeated until they pass or their time is over."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace

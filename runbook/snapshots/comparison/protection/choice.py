@@ -15,8 +15,6 @@ What Kubernetes does with each field, below its directory ``pkg``:
   Finished and missing Jobs are taken off ``status.active``, so they do not block ``concurrencyPolicy: Forbid``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections import defaultdict

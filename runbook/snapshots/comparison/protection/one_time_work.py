@@ -4,8 +4,6 @@ A kubelet starts each pod that has not ended, and an engine goes on from the sta
 enough about their status to edit it, so it only names the objects.
 """
 
-from __future__ import annotations
-
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.controlled import has_ended
 from runbook.snapshots.etcd_files.objects.decoding import Json, decode

@@ -5,8 +5,6 @@ another UID, or waits for its dependents. An owner that is being deleted soon is
 ``orphan``, the collector removes the reference instead, also if it deletes that owner itself.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable
 from typing import NamedTuple

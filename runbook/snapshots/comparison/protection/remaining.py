@@ -1,7 +1,5 @@
 """Correct the hazards of a comparison for the edits: what they prevent, and what remains in doubt."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 
 from runbook.plan.edits import VOLUMES, ChosenEdits, Doubt, Edit, EditReason

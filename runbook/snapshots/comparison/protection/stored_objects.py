@@ -1,7 +1,5 @@
 """Read the few objects of the restored data that may need an edit, and open the values of either side."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -5,8 +5,6 @@ values if the keys are as in the snapshot. The second one only tests whether the
 repeated attempt recognises its own work. The syntax is that of etcd's etcdctl/ctlv3/command/txn_command.go.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace

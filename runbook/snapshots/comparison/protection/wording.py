@@ -1,7 +1,5 @@
 """Each edit in words: what it is and why it is made, and the task that undoes it or runs the Job again."""
 
-from __future__ import annotations
-
 import json
 from typing import NamedTuple
 

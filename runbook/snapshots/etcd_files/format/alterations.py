@@ -4,8 +4,6 @@
 still in such a file, and copying it again in the same way gives the same result.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Read the users of etcd's own authentication from a database. Their password hashes are never kept."""
 
-from __future__ import annotations
-
 from runbook.snapshots.etcd_files.format.bolt import Database
 from runbook.snapshots.etcd_files.format.protobuf import fields
 

@@ -10,8 +10,6 @@ message that says so.
 Read-only, by offset. Every number is checked against the file, because the file may be damaged in any way.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 from collections.abc import Callable, Iterator

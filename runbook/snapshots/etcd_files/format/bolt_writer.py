@@ -3,8 +3,6 @@
 Equal content gives equal bytes, so that a run can build its snapshot again after a crash.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from typing import IO

@@ -6,8 +6,6 @@ The file is read directly, in a separate process, because a throwaway etcd on a 
 memory. ``benchmarks/reading.py`` compares the two.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections import Counter

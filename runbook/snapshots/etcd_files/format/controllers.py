@@ -3,8 +3,6 @@
 A cluster has thousands of workloads, and each may have a secret in its environment. So none is decoded whole, or kept.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Estimate the size of a database after a compaction and a defragmentation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 _PAGE_HEADER = 16

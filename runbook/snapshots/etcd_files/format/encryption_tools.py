@@ -1,7 +1,5 @@
 """Recognise a file that another tool has encrypted. runbook cannot read such a file, but it may be a good backup."""
 
-from __future__ import annotations
-
 import re
 import zlib
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ This works for local files and for files on a node's disk. There, :data:`LOOK_SC
 needed, because more of them could be a Secret.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The hash is a CRC-32C over the bucket's name and its entries, oldest first. An e
 only if it is still the current value of its key. Source: etcd's ``mvcc/hash.go`` and ``keyIndex.keep``.
 """
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

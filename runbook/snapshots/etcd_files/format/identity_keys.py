@@ -1,7 +1,5 @@
 """Read a cluster's identity from its two keys, in a snapshot or in a running etcd."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import re

@@ -5,8 +5,6 @@ trailer and accepts flipped bytes and truncation, so the trailer is checked here
 no trailer; only the plan can allow its restore.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

@@ -1,7 +1,5 @@
 """The keys of a snapshot's objects with the revisions of their last changes, packed: a large cluster has a million."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterable, Iterator, Sequence
 from compression import zstd

@@ -4,8 +4,6 @@ They are the control planes' Nodes and leases, the admission webhooks, and the e
 has a secret. The choice is made on raw bytes, so it may include too much; ``objects.kept`` decodes them.
 """
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Callable, Mapping
 

@@ -1,7 +1,5 @@
 """Date data by its Leases. etcd keeps no time, and each Lease has the clock of the machine that renews it. Pure."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 

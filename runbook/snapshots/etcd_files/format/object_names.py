@@ -1,7 +1,5 @@
 """The names of objects (``deployments/shop/web``) for their keys in etcd, and the keys that a typed name means."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """Keys outside the API servers' prefix. Calico, Cilium or Vault keep them in a shared etcd."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 MAX_PREFIXES = 5

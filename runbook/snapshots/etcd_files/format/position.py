@@ -1,7 +1,5 @@
 """How far a member's database is, and which members it knows. All of it is a few pages from the file's root."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Mapping

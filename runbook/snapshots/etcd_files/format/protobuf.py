@@ -1,7 +1,5 @@
 """Parse just enough protobuf for entries of etcd and for a few fields of Kubernetes' objects."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

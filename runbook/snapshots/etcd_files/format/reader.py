@@ -4,8 +4,6 @@ The process is separate because the work is CPU-bound: a thread would slow down 
 memory would stay with the program.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The process that reads a snapshot's contents: its exit codes, and its program for a local file."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

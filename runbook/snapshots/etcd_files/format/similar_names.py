@@ -1,7 +1,5 @@
 """Find the objects that somebody may have meant, among any number of keys and in constant memory."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterable
 from difflib import SequenceMatcher

@@ -6,8 +6,6 @@ last compaction, each key has at most one entry. So only newer keys must be reme
 are more than ``_MAX_HASHES``, in several passes.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator

@@ -1,7 +1,5 @@
 """Verify a snapshot's checksum while the file passes through, and hold what is known before its keys are read."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

@@ -9,8 +9,6 @@ Source: etcd's ``mvcc/kvstore_txn.go`` and ``kvstore_compaction.go``. A changed 
 rules: only another member's database, or the log, can show it (``runbook.snapshots.members.recovery.comparison``).
 """
 
-from __future__ import annotations
-
 import functools
 import re
 import struct

@@ -1,7 +1,5 @@
 """Strip the fields that keep an object from being created again, and mask the values of Secrets."""
 
-from __future__ import annotations
-
 import functools
 import json
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Compare the objects of two databases, field by field, in constant memory."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field

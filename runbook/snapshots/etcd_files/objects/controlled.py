@@ -1,7 +1,5 @@
 """Recognise the objects that must not be created again, for ``snapshot extract`` and for ``undelete``."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 from collections.abc import Iterable

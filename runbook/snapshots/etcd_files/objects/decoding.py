@@ -5,8 +5,6 @@ message, and ``messages`` maps field numbers to [name, type, label]. A field wit
 optional, omitempty, repeated and map.
 """
 
-from __future__ import annotations
-
 import base64
 import copy
 import functools

@@ -3,8 +3,6 @@
 The numbers are those in Kubernetes' generated.proto. The values are not encrypted, and ``decoding.decode`` takes them.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Decrypt what an API server encrypted at rest. Formats: k8s.io/apiserver, pkg/storage/value/encrypt."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hmac

@@ -1,7 +1,5 @@
 """Choose the objects of ``snapshot extract``, in an order in which they can be applied."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field

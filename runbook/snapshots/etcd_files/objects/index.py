@@ -1,7 +1,5 @@
 """Find the current value of keys in a database. etcd has no index on disk, so every entry's key is read once."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache

@@ -1,7 +1,5 @@
 """Decode the few objects that are kept while a snapshot's content is read."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 from collections.abc import Iterator

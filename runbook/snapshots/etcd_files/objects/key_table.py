@@ -1,7 +1,5 @@
 """A sorted table of keys in constant memory. What does not fit goes to a private temporary file without a name."""
 
-from __future__ import annotations
-
 import sqlite3
 import weakref
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Match typed names with what the databases have: the short names of custom resources, and what is missing."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections.abc import Iterator, Sequence

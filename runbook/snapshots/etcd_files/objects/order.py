@@ -1,7 +1,5 @@
 """The order in which objects are created again. Those of one wave do not depend on each other."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 
 DEFINITIONS = "customresourcedefinitions.apiextensions.k8s.io"

@@ -1,7 +1,5 @@
 """The entries of a log, in an unnamed file: they contain every Secret, and the file disappears with the process."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from array import array

@@ -4,8 +4,6 @@ Records begin at multiples of eight bytes, and each checksum continues the one b
 the middle of a file, by the one that follows it.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace

@@ -4,8 +4,6 @@ Pure: :class:`WalReader` is fed with the files' bytes in name order, in pieces o
 Every number is checked, because a log may be damaged in any way, or forged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Protocol
 

@@ -9,8 +9,6 @@ server/storage/wal/walpb/record.proto, raftpb/raft.proto. The same in etcd 3.4 t
 Pure: bytes in, numbers out. Functions that read raise IndexError or ValueError for bytes that are not a valid message.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Pure. Functions raise IndexError or ValueError for bytes that are not a valid message.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

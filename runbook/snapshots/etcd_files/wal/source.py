@@ -1,7 +1,5 @@
 """The settings for making an ordinary snapshot from old data, and which part of its log counts. Pure data, no I/O."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from runbook.snapshots.etcd_files.wal.summary import Log, commit_record

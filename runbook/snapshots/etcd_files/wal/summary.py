@@ -12,8 +12,6 @@ The rules are etcd's own (server/storage/wal: decoder.go, wal.go ``ReadAll``, re
 Only numbers are kept and, on request, the keys of entries that may not have been acknowledged.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import StrEnum
 

@@ -4,8 +4,6 @@ Kubernetes writes by transactions; both branches of one are read, because only t
 never kept.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

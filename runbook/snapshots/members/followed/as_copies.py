@@ -1,7 +1,5 @@
 """Describe a store's snapshots and shipped logs by their content, so that triage and ``?latest`` relate them alike."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ The newest segments are read, and every file that was written again after a late
 that has changed without a new date.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Choose the base for a moment, verify its followed log, and build the snapshot. No host is needed."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

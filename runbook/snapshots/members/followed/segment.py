@@ -5,8 +5,6 @@ is plain, because the follower must resume without a private key. It has the has
 header, so a segment is valid at only one place of one log.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable, Iterator, Sequence

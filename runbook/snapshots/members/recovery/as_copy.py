@@ -1,7 +1,5 @@
 """Describe a disk for the ranking of copies, with its log applied as a restore would."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Compare the members' data, as it was when etcd stopped, with the snapshot that has replaced it."""
 
-from __future__ import annotations
-
 import functools
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """How the bytes of a member's files get here: a listing, and byte ranges. ``disks`` has all rules about them."""
 
-from __future__ import annotations
-
 import contextlib
 from abc import ABC, abstractmethod
 from collections.abc import Generator, Iterable, Iterator, Sequence

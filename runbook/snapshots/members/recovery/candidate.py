@@ -1,7 +1,5 @@
 """The evidence about one member's data, and how the histories of two members are related. No host is asked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum

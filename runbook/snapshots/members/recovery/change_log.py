@@ -1,7 +1,5 @@
 """One of the logs in which changes are found: a member's, that of a run's old data, or a shipped one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

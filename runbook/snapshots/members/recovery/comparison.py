@@ -4,8 +4,6 @@ A database that is whole in itself may still be wrong: a page may have its earli
 The log has checksums, so it can show that. So can another member's database (``fingerprint``).
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The one choice of the database that an election's log is applied to. For ``member://``, rollback and triage."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The vote among databases: each is verified with a log, and compared with another member's if possible."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

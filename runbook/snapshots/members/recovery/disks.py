@@ -1,7 +1,5 @@
 """Read a member's data directory, on its host or as a copy on this machine. Nothing is written there."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """Weigh a member's data against that of others with the same log. A majority is only a hint, so the objects decide."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

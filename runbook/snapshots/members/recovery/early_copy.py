@@ -3,8 +3,6 @@
 etcd could compact while the logs are copied. But no compaction changes a snapshot that has begun.
 """
 
-from __future__ import annotations
-
 import contextlib
 from typing import IO
 

@@ -5,8 +5,6 @@ serve, and which cluster each database holds, can settle a dispute of that count
 triage shows it, and a restore or a rollback refuses until a person names the member.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Tell the responder what the election saw, and what its choice may lose."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import IO
 

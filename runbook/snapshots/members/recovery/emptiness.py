@@ -4,8 +4,6 @@ A whole log without the cluster's setup is a suspicion. The database, a peer or 
 that has workloads, or that kubeadm did not make, other data must confirm it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -4,8 +4,6 @@ Kubernetes marks an object that has finalizers, lets controllers remove what bel
 Any update may have been that mark. Only the creation cannot: the API server clears the field then.
 """
 
-from __future__ import annotations
-
 import itertools
 
 from runbook.base.errors import Refused

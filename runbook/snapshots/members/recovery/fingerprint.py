@@ -1,7 +1,5 @@
 """Checksums by which the keyspaces of members are compared, whatever each has compacted or applied."""
 
-from __future__ import annotations
-
 from array import array
 from dataclasses import dataclass
 

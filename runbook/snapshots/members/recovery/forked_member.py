@@ -3,8 +3,6 @@
 After a fork, each side counts its own revisions, so a higher revision proves nothing. Only the content is compared.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass

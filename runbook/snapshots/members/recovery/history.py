@@ -6,8 +6,6 @@ a higher one shows the revision of the write before it. Where the outcome is unk
 counted from the nearest known one, and are exact if no guess in between can be wrong.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import sqlite3

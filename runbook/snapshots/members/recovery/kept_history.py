@@ -4,8 +4,6 @@ A repair lets etcd compact, but has saved a database, which the members' log con
 has kept the old one with its database.
 """
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 from collections.abc import Callable, Iterator, Sequence

@@ -4,8 +4,6 @@ Sources: etcd's server/etcdserver/apply.go (since 3.6: apply/, txn/), mvcc/kvsto
 ``tests/unit/snapshots/members/recovery`` compares the result with real servers, by revision and hash.
 """
 
-from __future__ import annotations
-
 import hashlib
 import operator
 import os

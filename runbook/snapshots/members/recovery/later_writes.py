@@ -5,8 +5,6 @@ account says where each log ended, so only what follows is read: one round trip,
 chain, so a record that continues there also proves that it is still the same log, and not a wiped node's new one.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Search a large log for deletions on its host. Only the entries about the watched keys travel."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 from collections.abc import Iterator, Sequence

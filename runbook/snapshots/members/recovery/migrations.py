@@ -3,8 +3,6 @@
 Up to 0.6.0, a report has no ``objects_sha256``.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from runbook.plan.recovery_report import RecoveryReport

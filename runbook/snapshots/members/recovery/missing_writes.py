@@ -5,8 +5,6 @@ the disk's writes are looked up from the newest on, until one is found that the 
 ones as well.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Find the revision that ``until=`` means, and what was written after it."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """What a responder must know about a snapshot that was built from a log. It has names of objects, but no values."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

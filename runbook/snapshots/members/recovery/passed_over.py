@@ -4,8 +4,6 @@
 not reach a database that is past that index already. So only that member's log shows it for sure.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base.text import listed

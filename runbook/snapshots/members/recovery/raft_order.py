@@ -4,8 +4,6 @@ Within one history, the winner is the log that would win Raft's election: the la
 Between histories, terms and indexes mean nothing, so any competition is a dispute here.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Replay a log on a database, find the moment, and write the snapshot of that moment."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import itertools

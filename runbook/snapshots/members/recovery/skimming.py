@@ -3,8 +3,6 @@
 That shows whether the members share one history. It verifies no data, so anything unusual is a reason to read all.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import posixpath

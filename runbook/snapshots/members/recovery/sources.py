@@ -1,7 +1,5 @@
 """Build a snapshot from the members' own data, or from an older snapshot and a member's log."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import IO
 

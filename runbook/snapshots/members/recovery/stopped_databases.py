@@ -1,7 +1,5 @@
 """How far the databases of stopped members are. The open sessions suffice, because only a few pages are read."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Sequence
 

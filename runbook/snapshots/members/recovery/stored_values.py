@@ -4,8 +4,6 @@ A value is taken only if it has the checksum that the host has found in the log,
 confirm it. So the log is as independent of the database as if all of it had been sent.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

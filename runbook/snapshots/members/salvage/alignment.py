@@ -4,8 +4,6 @@ The log has requests, but neither their revisions nor whether they succeeded. A 
 both for its request. Such anchors cut the log into stretches, each of which has made a known number of revisions.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 An entry repeats its revision, and has its own length. So it can be recognised without its page's header and table.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import mmap

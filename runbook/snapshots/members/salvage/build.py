@@ -1,7 +1,5 @@
 """Salvage one member's disk: ``member://NODE?salvage=true``."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json

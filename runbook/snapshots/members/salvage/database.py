@@ -1,7 +1,5 @@
 """What is left of a database: its entries, and the revisions of which it may lack some."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import mmap

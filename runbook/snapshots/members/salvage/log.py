@@ -1,7 +1,5 @@
 """What is left of a log: the requests that may have changed keys, and the gaps between them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field

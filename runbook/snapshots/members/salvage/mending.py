@@ -4,8 +4,6 @@ bbolt has no checksums for pages, but it stores each number, length and place tw
 other one would make the page consistent, too.
 """
 
-from __future__ import annotations
-
 import mmap
 from collections.abc import Callable, Iterable
 

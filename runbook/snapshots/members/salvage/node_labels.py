@@ -3,8 +3,6 @@
 Source: k8s.io/component-helpers, scheduling/corev1/nodeaffinity.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Say what a salvage has found, what it lacks, what it has changed, and what cannot be known."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 

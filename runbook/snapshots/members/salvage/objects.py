@@ -1,7 +1,5 @@
 """Read the salvaged values as Kubernetes' objects, and leave out those that would do harm."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ A request has then succeeded, failed, or perhaps succeeded. The number of revisi
 Otherwise it counts as done, because Kubernetes only compares with a revision that it has read, and the key is marked.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections import ChainMap, defaultdict, deque
 from collections.abc import Iterable, Iterator

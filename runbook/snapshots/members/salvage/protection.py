@@ -5,8 +5,6 @@ pkg/controller: volume/persistentvolume, garbagecollector, podgc, endpoint, and 
 deleted because a Namespace, a CRD or a volume is missing, so these are only named.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

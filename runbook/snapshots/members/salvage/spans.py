@@ -1,7 +1,5 @@
 """Ranges of revisions."""
 
-from __future__ import annotations
-
 import bisect
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Decide each key's last value, and how far it can be trusted."""
 
-from __future__ import annotations
-
 from collections.abc import Container
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Values stay in the unnamed files that they were read into. Only their places are in memory."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from dataclasses import dataclass, field

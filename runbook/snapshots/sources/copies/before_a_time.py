@@ -3,8 +3,6 @@
 A name may be in local time, and a file that was copied has the time of the copy.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """What is known of one copy of a cluster's data, whether it is a disk, a snapshot, or a snapshot with a log."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace

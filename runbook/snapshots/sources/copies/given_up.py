@@ -3,8 +3,6 @@
 A record only takes copies out of the choice. It adds none, and makes none more trusted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Other tools' backups in a store or directory that was named, with its folders."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace

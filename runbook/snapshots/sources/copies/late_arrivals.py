@@ -4,8 +4,6 @@ A file is dated by its Leases. Just after a restore, those are still the source'
 history, and only its content tells it from an old file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 

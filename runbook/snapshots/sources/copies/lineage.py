@@ -5,8 +5,6 @@ has from up to that revision contradicts A. B went through it if both are of one
 state at or after it. A clock never shows that. ``docs/dev/data.md`` says what this cannot detect.
 """
 
-from __future__ import annotations
-
 import functools
 from dataclasses import dataclass
 from enum import StrEnum

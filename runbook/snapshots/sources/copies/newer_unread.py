@@ -1,7 +1,5 @@
 """Refuse to choose an older backup while a newer one cannot be fetched, or needs another tool to open it."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from runbook.snapshots.etcd_files.format.file_kind import DECRYPTED_NAME

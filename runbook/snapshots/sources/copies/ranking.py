@@ -5,8 +5,6 @@ count, which no other copy continues. Between several ends, the hosts and the ma
 the ends are ``rivals``. Equal copies keep the caller's order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 

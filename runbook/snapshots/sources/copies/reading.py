@@ -5,8 +5,6 @@ its dates are before the last write of the best copy, or if the files before it 
 then asks for the positions of such files, and names those of which a doubt remains.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

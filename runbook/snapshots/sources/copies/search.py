@@ -3,8 +3,6 @@
 It is asked in parts, so that a dead mount among the backups cannot hide the data that a run has kept.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Collection, Iterator, Sequence

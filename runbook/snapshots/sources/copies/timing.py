@@ -4,8 +4,6 @@ Dates never choose a copy. They only decide whether a copy with other writes may
 a date is missing or the content speaks against the dates.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from runbook.snapshots.sources.copies import lineage

@@ -4,8 +4,6 @@ A tar of ``/etc/kubernetes`` and ``/var/lib/etcd`` has the live database, and ea
 A database is newer than another one only if both its revision and its last write say so. Any doubt is left to a person.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import IO

@@ -1,7 +1,5 @@
 """Decide whether a snapshot without a sidecar is of the cluster on some hosts. Pure."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 The standard library's file readers do not: they end in silence at whatever follows a stream and does not decompress.
 """
 
-from __future__ import annotations
-
 import bz2
 import lzma
 import zlib

@@ -1,7 +1,5 @@
 """Judge another tool's encrypted file. runbook cannot read it, so only its name, its size and its dates can tell."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from datetime import timedelta

@@ -1,7 +1,5 @@
 """What the name of another tool's file says: whether it may be a backup of etcd, and when it was taken. Pure."""
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 import re

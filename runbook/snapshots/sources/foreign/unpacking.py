@@ -5,8 +5,6 @@ files stay in memory. A database's first pages and an archive's headers state th
 refused before it is unpacked.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

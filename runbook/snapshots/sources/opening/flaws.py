@@ -5,8 +5,6 @@ if the flaw stops its use, and otherwise warns. The readers raise the flaws that
 :func:`flaw_from_error`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import IntEnum

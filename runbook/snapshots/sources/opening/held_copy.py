@@ -4,8 +4,6 @@ A copy has no name on the disk, and ends with the process (``base.scratch``). It
 database, so release what you no longer need.
 """
 
-from __future__ import annotations
-
 import atexit
 import contextlib
 from collections.abc import Iterator

@@ -7,8 +7,6 @@ each: a key's newest revision can be anywhere in the bucket ``key``. A run fetch
 The copy is kept for that (``held_copy``).
 """
 
-from __future__ import annotations
-
 import re
 import stat
 import threading

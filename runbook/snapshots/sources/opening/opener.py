@@ -1,7 +1,5 @@
 """The one way to open a snapshot: download, decrypt, unpack, verify and read it, and list its flaws."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import stat

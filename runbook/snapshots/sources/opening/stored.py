@@ -1,7 +1,5 @@
 """Download a store's file into a plain local one: read, decrypt and unpack it in one stream."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import time

@@ -3,8 +3,6 @@
 A reboot destroys it, and so does systemd at an ordinary user's last logout (``RemoveIPC=`` in logind.conf(5)).
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import importlib

@@ -3,8 +3,6 @@
 Zeros at a file's end do not travel, nor do the blocks in the ``shared_copy``. The rest is compressed with zstd or gzip.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import json

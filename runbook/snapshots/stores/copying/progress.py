@@ -1,7 +1,5 @@
 """How far this process's copies from hosts are, for the thread that shows a wait."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections import deque

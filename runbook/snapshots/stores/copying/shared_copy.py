@@ -5,8 +5,6 @@ store has just named the same version. So the copy is never out of date. It has 
 with a ``boot_key``, of which there are ``spare_keys``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import itertools

@@ -3,8 +3,6 @@
 Beside the copy lies its key, encrypted once with a secret of each host. Any one of these hosts can bring it back.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -5,8 +5,6 @@ end, ``!`` and a line for an error, ``?`` for a host without Python, or ``r`` an
 compress.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable, Iterable, Iterator
 from compression import zstd

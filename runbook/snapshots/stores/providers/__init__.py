@@ -3,8 +3,6 @@
 Each module has ``NAME``, ``CREDENTIALS`` for messages, and ``access(place, env)``, which connects to nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """S3: the plan's settings, then the environment's, then the profile's."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The settings and credentials that the aws command would use, as botocore finds them."""
 
-from __future__ import annotations
-
 import functools
 import os
 import threading

@@ -1,7 +1,5 @@
 """Google Cloud Storage."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A directory on this machine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from urllib.parse import unquote
 

@@ -1,7 +1,5 @@
 """A directory on a node of the plan."""
 
-from __future__ import annotations
-
 from runbook.plan.plan import Plan, StoreLocation
 from runbook.snapshots.stores.base import Store, StoreTrouble
 from runbook.snapshots.stores.host import HostStore

@@ -1,7 +1,5 @@
 """Amazon S3, and servers that speak its protocol."""
 
-from __future__ import annotations
-
 from runbook.plan.plan import Plan, StoreLocation
 from runbook.snapshots.stores.base import Store
 from runbook.snapshots.stores.buckets import ObjectStorage

@@ -4,8 +4,6 @@ Their output reads like a terminal: ``$ command``, its output, and its exit code
 own time limit. Only the end of its output is kept, beginning with a complete line.
 """
 
-from __future__ import annotations
-
 from runbook.base.shell import load, load_folder
 from runbook.hosts.programs.host_yaml import KEY_NAMES
 

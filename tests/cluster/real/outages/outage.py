@@ -1,7 +1,5 @@
 """An outage as data, and how it is caused and ended on the real cluster."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import subprocess

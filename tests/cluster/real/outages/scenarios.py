@@ -1,7 +1,5 @@
 """Triage names the cause of each outage on its last screen, and finds no fault in a healthy cluster."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 

@@ -1,7 +1,5 @@
 """Each test spoils a lab of its own."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

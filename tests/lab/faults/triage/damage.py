@@ -1,7 +1,5 @@
 """The actions of clusters.yaml."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Callable

@@ -16,8 +16,6 @@ Triage's JSON calls the recovery options "ways". Each row of clusters.yaml is on
   so it shows which data has survived.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The data looks lost, but is elsewhere. The printed commands bring back every write."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.lab.handle import WAL_DIR

@@ -1,7 +1,5 @@
 """Incidents that take more than triage's first answer."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json

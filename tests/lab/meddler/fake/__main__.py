@@ -1,7 +1,5 @@
 """Play each of the meddler's acts at each step on the fake hosts. Print the cases that fail, and a total."""
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """The acts that the fake hosts can model."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections.abc import Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The cases on the fake hosts: each act at each step, and then `resume` and `rollback`. Pure."""
 
-from __future__ import annotations
-
 import itertools
 
 from tests.lab.meddler.cases import (

@@ -1,7 +1,5 @@
 """One case on the fake hosts. It has the same record as one on the lab, so it has the same responder and judge."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """One case on the fake hosts, from the first command to the verdict."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

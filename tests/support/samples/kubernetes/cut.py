@@ -4,8 +4,6 @@ Only what the rendered objects need is kept, without the descriptions. An object
 that its schema does not name: kubernetes-validate's schemas are so ("strict"), the operator's is made so here.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which static pods a fence stops for their virtual IP, and which addresses it removes."""
 
-from __future__ import annotations
-
 import base64
 
 import pytest

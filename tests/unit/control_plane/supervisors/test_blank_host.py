@@ -1,7 +1,5 @@
 """The scripts that give a blank host its files, in a real shell. kubectl and kubeadm are stand-ins."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Every form that etcd's and Kubernetes' flags, and YAML, allow for the same settings; and what is named instead."""
 
-from __future__ import annotations
-
 import base64
 from typing import Any
 

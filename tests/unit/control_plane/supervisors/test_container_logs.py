@@ -1,7 +1,5 @@
 """What is told of a container's log: the lines that say why it ended, few, short, and without secrets."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

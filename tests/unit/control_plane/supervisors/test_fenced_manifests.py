@@ -1,7 +1,5 @@
 """Where a repair leaves a fenced manifest, in a real shell."""
 
-from __future__ import annotations
-
 import subprocess
 from pathlib import Path
 

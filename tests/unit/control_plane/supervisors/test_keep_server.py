@@ -1,7 +1,5 @@
 """An etcd server is kept for a rollback: the real script in a real shell; stand-ins say what the runtime has."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

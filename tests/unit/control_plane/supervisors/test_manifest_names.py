@@ -10,8 +10,6 @@ arbitrary file name that gives no hint of etcd.
 - To *retire* a manifest is to hide it as .NAME.removed, after its member was removed from the cluster.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from dataclasses import replace

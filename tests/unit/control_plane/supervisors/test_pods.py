@@ -1,7 +1,5 @@
 """What the words of the procedure make of a host's answers: when is a component stopped, and does the bump suffice?"""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Stopping static pods, with the real ``sh`` and a crictl that answers as a runtime would: when is a pod gone?"""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

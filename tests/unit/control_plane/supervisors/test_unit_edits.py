@@ -1,7 +1,5 @@
 """A repair changes a unit's settings wherever the installer has put them, and nothing else."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -3,8 +3,6 @@
 `tests/cluster/real/units.py` has the real one.
 """
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import os

@@ -1,7 +1,5 @@
 """etcd's settings as systemd and etcd resolve them from a unit."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

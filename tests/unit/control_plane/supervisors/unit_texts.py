@@ -3,8 +3,6 @@
 `tests/cluster/real/units.py` asks a real systemd.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from runbook.control_plane.supervisors.systemd.unit import UnitStart

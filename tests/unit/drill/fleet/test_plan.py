@@ -1,7 +1,5 @@
 """An inventory, and the manifests that are rendered from it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

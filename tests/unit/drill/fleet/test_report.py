@@ -1,7 +1,5 @@
 """What the report of a fleet accepts as proof."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The workers of a fleet, as real processes."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

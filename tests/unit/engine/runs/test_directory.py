@@ -1,7 +1,5 @@
 """The runs of this machine: their directories are durable, and a strange one takes no command down."""
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -1,7 +1,5 @@
 """A journal that lacks its end, made whole from the hosts' own records: then it can be gone on with, and gone back."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

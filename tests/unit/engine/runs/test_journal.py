@@ -1,7 +1,5 @@
 """The journal: a torn last line is dropped, other damage is named, and nothing begins before its line is durable."""
 
-from __future__ import annotations
-
 import json
 import os
 import stat

@@ -1,7 +1,5 @@
 """Each error of the journal has its reference and the commands that help."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from contextlib import closing

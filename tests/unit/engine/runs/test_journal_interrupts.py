@@ -1,7 +1,5 @@
 """Ctrl-C may come at any moment: the journal stays whole, and has every line that was begun."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """What a journal says when it is replayed, and the sentences for where it stands."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

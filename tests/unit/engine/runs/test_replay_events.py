@@ -1,7 +1,5 @@
 """Each event of a journal changes exactly these fields of the replayed state. Line N is written in second N."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Any

@@ -1,7 +1,5 @@
 """Another terminal learns within seconds that a host does not answer."""
 
-from __future__ import annotations
-
 import threading
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A young API server forbids everything for a moment: it is asked again, and a 403 that stays is told as it is."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

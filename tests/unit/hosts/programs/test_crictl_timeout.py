@@ -1,7 +1,5 @@
 """The scripts of a run give crictl a time limit that follows the plan's timeouts."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from dataclasses import replace

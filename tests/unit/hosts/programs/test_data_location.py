@@ -1,7 +1,5 @@
 """Which disks count as missing, and which database a running etcd uses. The real script runs."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """etcd's settings from a configuration file and from variables, read on the host in a real shell."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

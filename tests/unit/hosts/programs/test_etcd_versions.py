@@ -1,7 +1,5 @@
 """Which versions of etcd are warned of, and what is better."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.hosts.programs.etcd_versions import Version, known_bugs, recommended_version, release_download

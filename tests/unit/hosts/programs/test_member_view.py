@@ -1,7 +1,5 @@
 """What one host sees of the whole cluster, in words that name who is missing."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

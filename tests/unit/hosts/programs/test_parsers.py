@@ -1,7 +1,5 @@
 """The parsers, on real output and on nonsense: typed data or a ParseError, never anything else."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import subprocess

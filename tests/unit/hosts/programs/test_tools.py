@@ -1,7 +1,5 @@
 """Which etcdctl and etcdutl a host uses. The scripts run in a real shell; ctr and crictl answer as the real ones do."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

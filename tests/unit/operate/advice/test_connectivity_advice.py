@@ -1,7 +1,5 @@
 """What to do about a host that cannot be reached: the plan's key that is to blame, and the login to try."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

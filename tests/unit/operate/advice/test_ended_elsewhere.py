@@ -1,7 +1,5 @@
 """An old machine wakes up after another one has taken its run over, ended it, and removed all that would tell."""
 
-from __future__ import annotations
-
 import copy
 import re
 

@@ -1,7 +1,5 @@
 """Findings: a mark in every cell, each thing told once with all its hosts, and no mark for what nobody looked at."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

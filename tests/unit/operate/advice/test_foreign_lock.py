@@ -1,7 +1,5 @@
 """Another run's hold on a host, in words: never as the line of JSON that stands in the lock."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A predicted time comes from a measurement on this cluster."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

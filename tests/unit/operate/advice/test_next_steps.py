@@ -1,7 +1,5 @@
 """The three sentences, in every state: true of the hosts, plain about the cluster, with commands that may be typed."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

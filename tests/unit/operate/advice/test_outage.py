@@ -1,7 +1,5 @@
 """The outage clock of a rollback that restores data, and of one that is undone."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta, tzinfo
 
 import pytest

@@ -1,7 +1,5 @@
 """What a repair's journal says may be typed, and what it says is left of the repair."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.base.errors import UsageError

@@ -1,7 +1,5 @@
 """The short form of the checks counts those that passed, and lists the others."""
 
-from __future__ import annotations
-
 from runbook.operate.advice import findings
 from runbook.plan.finding import Finding, Severity
 from tests.support.golden import golden

@@ -1,7 +1,5 @@
 """What a person is told to do after a restore."""
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

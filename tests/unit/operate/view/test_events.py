@@ -1,7 +1,5 @@
 """Events for programs: the schema describes every line that the program prints, and allows nothing else."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The diff of two texts is correct for any lines, and short for the edits that people make."""
 
-from __future__ import annotations
-
 import difflib
 import random
 import re

@@ -1,7 +1,5 @@
 """The YAML of `snapshot extract` loads as the same object. In tests/lab/test_objects.py, Kubernetes is the judge."""
 
-from __future__ import annotations
-
 import json
 from unittest import mock
 

@@ -1,7 +1,5 @@
 """The whole prompt of a restore from `?latest`, from the real checks of simulated hosts, in a terminal of 80 by 24."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

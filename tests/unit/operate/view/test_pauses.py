@@ -1,7 +1,5 @@
 """A pause is no failure, and each place that gives the outage also gives the time without controllers."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict
 from typing import Any

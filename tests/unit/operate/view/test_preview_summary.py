@@ -1,7 +1,5 @@
 """The short preview: what a person can review before the outage."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """``preview --without``: exactly what ``run --without`` does, on the hosts that take part, and a digest of that."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

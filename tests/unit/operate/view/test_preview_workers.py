@@ -1,7 +1,5 @@
 """The preview of a plan with many workers: short for a person, and complete for a program."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The question before a restore, as a terminal of 80 by 24 shows it."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A reader that does not read, or a view that blocks or fails, never makes the run wait."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import io

@@ -1,7 +1,5 @@
 """The preview of a repair, as the command prints it."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The live view in an emulated terminal, at four sizes: nothing is cut off, and no message is lost."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import re

@@ -1,7 +1,5 @@
 """Who waits for a snapshot that comes over from a host is told how far it is, on standard error."""
 
-from __future__ import annotations
-
 import io
 import os
 import re

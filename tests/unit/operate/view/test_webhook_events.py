@@ -1,7 +1,5 @@
 """The events for webhooks: each once for an outage, however often the engine is killed, and no text from a host."""
 
-from __future__ import annotations
-
 import functools
 import json
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Posts to real servers: one that accepts, and those that refuse, redirect, say nothing, or never stop talking."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

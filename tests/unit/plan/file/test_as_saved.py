@@ -1,7 +1,5 @@
 """Plans as editors, shells and wikis save them, and with times and names as people type them."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

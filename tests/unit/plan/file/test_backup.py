@@ -1,7 +1,5 @@
 """Plans of the kind EtcdBackup: their schema, their errors, what they become."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Invalid plans: each error at its line and column, with what was found and what is allowed, all at once."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A plan that waits in a team's repository: the forms that people type, and today's source."""
 
-from __future__ import annotations
-
 from dataclasses import fields
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """``spec.etcd`` and ``spec.controlPlane``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Good plans: the examples, the defaults, what each key becomes, and what a resume may change."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

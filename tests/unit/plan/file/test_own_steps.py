@@ -1,7 +1,5 @@
 """``spec.steps`` in a plan file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """What holds for every plan file there can be."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import string

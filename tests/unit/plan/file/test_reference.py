@@ -1,7 +1,5 @@
 """The page with all keys of a plan: complete, in step with the schemas, and true about defaults."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Repair plans: their errors, and what they share with a restore's."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

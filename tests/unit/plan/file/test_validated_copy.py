@@ -1,7 +1,5 @@
 """`status` and `report` load a run's plan without the validator, and get the same plan."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

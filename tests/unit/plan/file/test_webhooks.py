@@ -1,7 +1,5 @@
 """Webhooks in a plan: the URL is a credential, which is found on this machine, and appears in no message."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

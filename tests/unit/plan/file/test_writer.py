@@ -1,7 +1,5 @@
 """Written YAML: read back as it was meant, by any parser, and with its comments in place."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

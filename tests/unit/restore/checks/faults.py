@@ -3,8 +3,6 @@
 A fault changes the plan, the files and the hosts' answers. The runner and the check are the real ones.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """A webhook without a pod is named before the outage, and again if it halts a restore on new machines."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """Run all cases in ``cases/``: one thing is wrong, and its check alone reports it. See the recipes."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The checks of what the hosts hold now, compared with what is about to be restored."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

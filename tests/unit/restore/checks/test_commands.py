@@ -1,7 +1,5 @@
 """The ssh commands that runbook prints for a person."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from runbook.hosts.commands import ssh_command

@@ -1,7 +1,5 @@
 """Before the question: which objects are named, one count for one thing, the bump's advice, the room to go back."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Encryption at rest: the names that a host tells of its configuration, and what is judged by them."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

@@ -1,7 +1,5 @@
 """An address in --etcd-servers that no member has: a load balancer passes, and another etcd does not."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.hosts.programs import member_behind

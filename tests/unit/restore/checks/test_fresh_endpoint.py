@@ -1,7 +1,5 @@
 """The endpoint on new machines: its port, and the network interface of kube-vip."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

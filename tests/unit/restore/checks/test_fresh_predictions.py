@@ -1,7 +1,5 @@
 """What cannot work on new machines is refused before any change, and the user can ignore the refusal."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ A cell is filled if the operation lists the check before its changes, and the ch
 operation's plans. ``python -m tests.unit.restore.checks.test_guard_table`` prints the table.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """``--ignore-check`` and ``spec.ignoreChecks``: a prediction can be passed, on record, and a guard cannot."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections.abc import Callable, Iterator

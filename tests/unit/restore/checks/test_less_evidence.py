@@ -6,8 +6,6 @@ answers of one host, and then one answer on every host. The run must still be re
 CI tries a seeded sample; ``RUNBOOK_ALL_GUARD_CASES=1`` tries all.
 """
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Where a plan's local commands start, and which missing scripts the dry run names."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

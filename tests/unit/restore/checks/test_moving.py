@@ -1,7 +1,5 @@
 """The rules and the checks of a plan that moves hosts."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.control_plane.checks.facts.host import CONFIG, MACHINE

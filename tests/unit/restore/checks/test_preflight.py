@@ -6,8 +6,6 @@ etcd answers. In a finding, `saw` is the observation and `do` is the advice. `go
 golden/preflight.txt.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What the first checks promise beyond their one thing: local files, silent hosts, own locks, read-only questions."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import replace

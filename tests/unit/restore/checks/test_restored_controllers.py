@@ -1,7 +1,5 @@
 """GitOps controllers and autoscalers in the snapshot are named before the prompt."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

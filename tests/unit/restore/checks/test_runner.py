@@ -1,7 +1,5 @@
 """The survey: no check passes unheard."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The pasted command that saves a member's snapshot. It runs before any run has staged a tool."""
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import replace
 from pathlib import Path

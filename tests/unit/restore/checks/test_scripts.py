@@ -1,7 +1,5 @@
 """The checks' shell texts, run by a real ``sh`` on real files: what they print is what the judges read."""
 
-from __future__ import annotations
-
 import base64
 import bz2
 import fcntl

@@ -1,7 +1,5 @@
 """More of the checks' shell texts, run by a real ``sh``: what is around etcd on a host."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

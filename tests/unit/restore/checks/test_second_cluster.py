@@ -1,7 +1,5 @@
 """A member that only the snapshot names: a restore must not split its cluster, but may make a copy of it."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

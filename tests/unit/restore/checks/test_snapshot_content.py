@@ -1,7 +1,5 @@
 """The checks of a snapshot's content: on crafted snapshots and crafted answers; their shell texts by a real ``sh``."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

@@ -1,7 +1,5 @@
 """The checks of a snapshot on a host's disk: they say of its content what they say of a file's of this machine."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import time

@@ -1,7 +1,5 @@
 """The dry run finds a broken step with a real shell, and runs none of it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The checks before a restore of a cluster whose etcd is a unit."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

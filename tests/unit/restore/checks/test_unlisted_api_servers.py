@@ -1,7 +1,5 @@
 """Which addresses of API servers block a restore of an external etcd, and which only warn."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.control_plane.checks.facts.cluster import STATUS

@@ -1,7 +1,5 @@
 """A living member outside the plan is found wherever it is named; who listens on the ports is who the steps stop."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Sequence
 from dataclasses import replace

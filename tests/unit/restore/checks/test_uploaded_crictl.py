@@ -1,7 +1,5 @@
 """A host without crictl: the checks that need it wait for the upload, and then judge as they do elsewhere."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

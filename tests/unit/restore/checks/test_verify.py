@@ -1,7 +1,5 @@
 """The checks after a restore pass on a healthy cluster; what needs more than a case in ``cases/``."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The check of the webhooks' URLs: it looks at this machine only, and never stops a restore."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

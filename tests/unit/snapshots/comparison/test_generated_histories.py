@@ -4,8 +4,6 @@ Each life goes through every kind of restore in a random order, so most of them 
 ``RUNBOOK_SEED`` draws other lives.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.snapshots.comparison.count import LossCount

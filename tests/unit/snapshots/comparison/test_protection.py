@@ -1,7 +1,5 @@
 """Which restored objects are edited, and how."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The hazards that a comparison finds, and its counts by namespace."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.snapshots.comparison import summary

@@ -1,7 +1,5 @@
 """The bbolt reader, on files of its own making, in every shape and damaged in every way; real ones are in *_etcd."""
 
-from __future__ import annotations
-
 import os
 import struct
 import time

@@ -1,7 +1,5 @@
 """What a snapshot holds: against a model, on every shape of file, on a real etcd's file, and on damaged ones."""
 
-from __future__ import annotations
-
 import json
 import os
 import struct

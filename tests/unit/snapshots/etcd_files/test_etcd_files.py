@@ -1,7 +1,5 @@
 """Real snapshots of a real etcd: what we say of them is what ``etcdutl`` says."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Whether damaged snapshots are caught, each with the reason that is true of it."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import os

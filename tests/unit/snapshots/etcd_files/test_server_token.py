@@ -1,7 +1,5 @@
 """`snapshot verify --token-file`. The sample's bootstrap data was encrypted by Go, as in k3s."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

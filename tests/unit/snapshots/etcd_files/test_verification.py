@@ -1,7 +1,5 @@
 """Each rule that shows a damaged database, on files that are written by hand."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

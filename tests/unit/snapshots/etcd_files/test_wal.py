@@ -1,7 +1,5 @@
 """The reader of etcd's log, on logs that are written by hand; the real etcd's are in ``test_wal_etcd.py``."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import google_crc32c

@@ -1,7 +1,5 @@
 """Snapshots in a zip, through the commands that read them."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import stat

@@ -1,7 +1,5 @@
 """A directory on this machine whose disk is in /etc/fstab, and is not mounted."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

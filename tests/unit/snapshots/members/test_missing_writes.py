@@ -1,7 +1,5 @@
 """Which writes of a former member a restored cluster lacks."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

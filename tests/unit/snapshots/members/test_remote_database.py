@@ -1,7 +1,5 @@
 """Facts of a database read over hosts: the script runs in a real shell, on directories of this machine."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Logs read over hosts: the scripts run in a real shell, on directories of this machine."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Mapping
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A stored snapshot comes here whole or not at all, into a file that nobody else sees and that is gone afterwards."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import stat

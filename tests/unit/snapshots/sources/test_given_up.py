@@ -1,7 +1,5 @@
 """``?latest``, `snapshot list` and `prune` in a store with records of forks."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

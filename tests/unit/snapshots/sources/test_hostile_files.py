@@ -1,7 +1,5 @@
 """What a hostile host, store or file says: each input costs at most 2 s and 200 MB, and never ends in a traceback."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

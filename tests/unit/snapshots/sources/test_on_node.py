@@ -1,7 +1,5 @@
 """Fetching a snapshot of a host: nothing is left behind, what is not whole is not read, every failure has its word."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Which snapshot is found: the newest that was verified, the newest before a time, or the one that was named."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Bundles in a store: their format, their signature, pruning, and whether one fits a snapshot."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """What comes from a host is its file, byte for byte, and travels once."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import hashlib

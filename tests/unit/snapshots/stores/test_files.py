@@ -1,7 +1,5 @@
 """A directory as a store: whole or not at all, never over another, and nothing left by a writer that was killed."""
 
-from __future__ import annotations
-
 import errno
 import os
 import subprocess

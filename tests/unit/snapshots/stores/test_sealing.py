@@ -1,7 +1,5 @@
 """Sealed and opened again: each combination, each damage, the wrong key, a source that breaks, a taker that leaves."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import subprocess

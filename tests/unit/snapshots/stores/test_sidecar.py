@@ -1,7 +1,5 @@
 """The sidecar: written and read back, a newer program's read too, and everything else refused with its reason."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

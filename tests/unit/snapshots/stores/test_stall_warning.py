@@ -4,8 +4,6 @@ Only the time spent waiting for the store counts. In `silence.waiting(symptom, t
 the warning, and the timeout is the number of seconds after which runbook would give up.
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """A snapshot into a store and what the store then holds: proven on the way, whole or not at all, pruned as planned."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import os

@@ -1,7 +1,5 @@
 """`runbook diagnose`: what is in the archive whatever the hosts do, what it never takes, and where it is put."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -1,7 +1,5 @@
 """The shell texts of `runbook diagnose` in real shells: bounded in time and size, and no key leaves the host."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

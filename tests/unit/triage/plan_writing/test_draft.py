@@ -1,7 +1,5 @@
 """What ``init`` makes of what hosts say: healthy, half dead, wholly dead, odd, and not to be restored at all."""
 
-from __future__ import annotations
-
 import json
 import random
 import shlex

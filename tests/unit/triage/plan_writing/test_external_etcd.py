@@ -1,7 +1,5 @@
 """``init`` on the hosts of an external etcd, when some of them are dead or not named."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

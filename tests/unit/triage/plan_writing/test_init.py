@@ -1,7 +1,5 @@
 """``runbook init`` as it is typed: what is refused before anything is asked, what is written, the exit codes."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import hashlib

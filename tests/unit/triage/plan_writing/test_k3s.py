@@ -1,7 +1,5 @@
 """The refusal of k3s and RKE2. The real scripts run on directories that are laid out like their servers."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """A snapshot and a copy of pki/ are enough for new machines, in whatever form the keys were copied."""
 
-from __future__ import annotations
-
 import base64
 import io
 import json

@@ -1,7 +1,5 @@
 """Each edit of one of kubeadm's manifests reaches the new machines, or the dry run names it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Without manifests in the backup, the snapshot's mirror pods supply hand edits and the other static pods."""
 
-from __future__ import annotations
-
 import base64
 import copy
 import json

@@ -1,7 +1,5 @@
 """``init``'s scripts by a real ``sh``, on crafted directories in the place of a host's; and what is made of answers."""
 
-from __future__ import annotations
-
 import base64
 import os
 import re

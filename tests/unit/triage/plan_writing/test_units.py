@@ -1,7 +1,5 @@
 """``init`` on hosts whose etcd is a unit of systemd."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """One manifest as it is, and the former one that would take its place. Pure."""
 
-from __future__ import annotations
-
 import difflib
 import re
 from dataclasses import dataclass

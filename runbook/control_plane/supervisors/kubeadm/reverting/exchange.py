@@ -3,8 +3,6 @@
 The run's directory has the manifests that come back in ``former``, and those that were in place in ``replaced``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from runbook.base.shell import load

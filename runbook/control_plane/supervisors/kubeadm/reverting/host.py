@@ -1,7 +1,5 @@
 """Read-only questions to a host about its present and former manifests, and what they refer to."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import ipaddress

@@ -1,7 +1,5 @@
 """Whether former manifests may come back. The check of a plan and triage's search use these same rules."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Choose among the copies of a host's manifests the last ones that can have worked."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A blank host has none of kubeadm's files, as after `kubeadm reset`. It gets them from a serving member, the donor."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from runbook.base.shell import Script, load

@@ -1,7 +1,5 @@
 """Look at a host's static pods: their manifests, containers and last exits. Nothing is changed."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import posixpath

@@ -1,7 +1,5 @@
 """What a manifest says about its pod, and how the running process differs from that. Pure."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Mapping, Sequence

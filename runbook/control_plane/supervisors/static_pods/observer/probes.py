@@ -1,7 +1,5 @@
 """The probes that kill a container. By default, the kubelet logs neither their failures nor the kill."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The shell scripts for the static pods of a host under repair. Each can be run again after an interruption."""
 
-from __future__ import annotations
-
 from runbook.base.shell import Script, load, load_folder
 from runbook.control_plane.supervisors.static_pods.crictl_timeout import SET_CRICTL_TIMEOUT
 

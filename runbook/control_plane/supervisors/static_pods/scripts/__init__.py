@@ -1,7 +1,5 @@
 """The shell scripts for static pods. They follow the rules in ``runbook.restore.scripts``."""
 
-from __future__ import annotations
-
 from runbook.base.shell import Script, load, load_folder
 from runbook.control_plane.supervisors.static_pods import crictl_timeout
 from runbook.hosts.programs import host_yaml, tools

@@ -1,7 +1,5 @@
 """The shell scripts for units. Each can be repeated after any interruption, and starts with ``units.sh``."""
 
-from __future__ import annotations
-
 from runbook.base.shell import Script, load, load_folder
 from runbook.control_plane.supervisors.observing import TELLING
 

@@ -1,7 +1,5 @@
 """`snapshot extract` and `snapshot diff` on made objects. In tests/lab/test_objects.py, Kubernetes is the judge."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """The final count, on the disks of real members that were killed."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The comparison of a member's last keys with the snapshot, on fixed copies: "nothing" needs the proof."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

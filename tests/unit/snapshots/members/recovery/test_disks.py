@@ -1,7 +1,5 @@
 """Which disk wins, and what is refused: members that lag, are damaged, or have another history."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 import re

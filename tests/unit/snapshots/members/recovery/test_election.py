@@ -1,7 +1,5 @@
 """The election, on logs that are written by hand: which history wins, and when nobody may guess."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What the databases add to the election: whether a cluster is empty, and which cluster it is."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

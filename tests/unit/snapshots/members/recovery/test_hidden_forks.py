@@ -1,7 +1,5 @@
 """Databases that are past their own logs, beside purged logs, alarms and expired leases: which of them are named?"""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """``before-delete:`` on encrypted objects. In a story, ``-`` deletes, ``!`` marks, and ``|`` is the right moment."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.base import scratch

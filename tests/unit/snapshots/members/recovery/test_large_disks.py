@@ -1,7 +1,5 @@
 """What a host picks out of a large disk is what reading all of it shows."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

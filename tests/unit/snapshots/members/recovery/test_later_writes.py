@@ -1,7 +1,5 @@
 """Writes after a snapshot was built, on the disks of real members, read with the scripts that run on a host."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Mapping, Sequence

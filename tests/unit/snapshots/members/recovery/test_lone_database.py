@@ -1,7 +1,5 @@
 """A database that no second one confirms is checked in itself, and against its log."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

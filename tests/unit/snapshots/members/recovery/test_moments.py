@@ -1,7 +1,5 @@
 """Points in time, and the history that finds them, on one story in a real etcd."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Iterator

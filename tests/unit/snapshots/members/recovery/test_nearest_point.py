@@ -1,7 +1,5 @@
 """A refusal never suggests a point after the requested moment."""
 
-from __future__ import annotations
-
 import pytest
 
 from runbook.snapshots.members.recovery import moment

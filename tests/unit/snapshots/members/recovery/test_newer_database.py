@@ -1,7 +1,5 @@
 """Some hosts have lost their logs, and the others their databases. When does a database win over those logs?"""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The database of a member that was forced into a new cluster, without the part of its log that shows that."""
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import replace
 

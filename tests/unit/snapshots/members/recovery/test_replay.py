@@ -1,7 +1,5 @@
 """The replay gives exactly what etcd had: the same revision and the same hash."""
 
-from __future__ import annotations
-
 import pytest
 
 from benchmarks import acks, wal_fuzz

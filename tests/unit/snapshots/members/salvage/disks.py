@@ -1,7 +1,5 @@
 """A small disk with a known history."""
 
-from __future__ import annotations
-
 import json
 
 from runbook.snapshots.etcd_files.format.bolt_writer import write_snapshot

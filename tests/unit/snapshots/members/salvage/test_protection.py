@@ -1,7 +1,5 @@
 """A missing object destroys no other."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """What a salvage reads, and what it says about the rest."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 
