@@ -30,7 +30,7 @@ from runbook.control_plane.facts.records import Facts
 from runbook.control_plane.facts.saved_keys import FORMS
 from tests.support.healthy_facts import healthy_facts
 
-DIRECTORY = Path(__file__).parents[1] / "unit" / "survey"
+DIRECTORY = Path(__file__).parents[1] / "unit/control_plane/facts"
 KEYS = {
     "control_planes",
     "recorded",

@@ -1,6 +1,7 @@
 """The steps know a host's services only through its supervisor, and tell members from API hosts."""
 
 import contextlib
+from annotationlib import Format, get_annotations
 from dataclasses import replace
 from unittest import mock
 
@@ -78,7 +79,7 @@ def test_a_check_asks_etcd_only_on_a_member_and_the_api_only_on_its_host() -> No
 def test_with_another_supervisor_no_step_handles_a_pod(entries: str, monkeypatch: pytest.MonkeyPatch) -> None:
     other, command = mock.create_autospec(EditingSupervisor, instance=True), Command(("other",))
     for name in EditingSupervisor.__abstractmethods__:
-        returns = getattr(EditingSupervisor, name).__annotations__["return"]
+        returns = get_annotations(getattr(EditingSupervisor, name), format=Format.STRING)["return"]
         answers = {"Command": command, "Probe": EMPTY_PROBE}
         getattr(other, name).return_value = answers.get(
             returns, [command] if "Command" in returns or "Action" in returns else ["other"]
