@@ -243,7 +243,7 @@ def find_exit_codes() -> dict[str, set[int]]:
                     continue  # passes on another error, which is counted where it is raised
                 name = ast.unparse(node.func)  # type: ignore[attr-defined]
                 codes = {kinds[name]} if name in kinds else {Refused.code, Halted.code}  # as the hosts answered
-                codes = {UsageError.code} if name == "super().__init__" and "planfile" in str(path) else codes
+                codes = {UsageError.code} if name == "super().__init__" and path.match("plan/file/*") else codes
                 codes = (
                     {Refused.code}
                     if name == "super().__init__" and {"etcd_files", "members"} & {*path.parts}
