@@ -27,7 +27,7 @@ FILES = {
     "~/.local/state/runbook/crash-*.log": (
         "The reports that runbook writes when it crashes. Secrets are masked in them."
     ),
-    "/var/lib/etcd-runbook/": "The files of each run on the hosts. They stay until you type `runbook finish`.",
+    "/var/lib/etcd-runbook/": "The files of each run. `runbook finish` removes all that it does not name as kept.",
 }
 
 
