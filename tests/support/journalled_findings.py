@@ -4,5 +4,5 @@ from tests.support.journal_lines import line
 
 
 def finding_line(found):
-    fields = {key: getattr(found, key) for key in ("check", "host", "severity", "saw", "do", "data")}
-    return line("finding", 0, step="Preflight", **fields)
+    fields = {key: getattr(found, key) for key in ("check", "host", "severity", "saw", "do")}
+    return line("finding", 0, step="Preflight", data=dict(found.data), **fields)

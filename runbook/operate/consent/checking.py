@@ -230,7 +230,7 @@ def record_findings(
     for finding in findings:
         fields = finding.journal_fields()
         if finding.data:
-            fields["data"] = finding.data
+            fields["data"] = dict(finding.data)
         if finding.severity is Severity.WARNS and _identify_warning(finding) in shown_warnings:
             fields["shown"] = True
         active_run.journal.append(Event.FINDING, fields, step=step.id(), host=finding.host)

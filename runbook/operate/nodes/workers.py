@@ -77,7 +77,7 @@ def find_absent_workers(run: RunHandle, worker_names: Sequence[str]) -> list[str
 def record_absent_worker(journal: Journal, host: str, step_id: str) -> None:
     """Journal that the responder does without a worker that was lost during the run."""
     problem = "this worker was left out with --without"
-    fields = {"check": Workers.id(), "severity": Severity.WARNS, "saw": problem, "do": "", "data": UNFIT}
+    fields = {"check": Workers.id(), "severity": Severity.WARNS, "saw": problem, "do": "", "data": dict(UNFIT)}
     journal.append(Event.FINDING, fields, step=step_id, host=host)
 
 

@@ -1,8 +1,8 @@
 """A host that has answered is not reported as silent."""
 
-import io
 import json
 import shlex
+from unittest import mock
 
 import pytest
 
@@ -50,7 +50,7 @@ def test_new_machines_are_mentioned_only_if_all_are_silent(result, reference):
 def test_an_unknown_key_leads_to_the_command_as_it_was_typed(typed, tmp_path, monkeypatch):
     unknown = 2 * [unanswered_result(HostFailure("no entry", HostFailureCause.KEY_UNKNOWN))]
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("runbook.triage.plan_writing.init.connect", lambda *_: io.StringIO())
+    monkeypatch.setattr("runbook.triage.plan_writing.init.connect", lambda *_: mock.MagicMock())
     monkeypatch.setattr(
         "runbook.triage.plan_writing.surveying.survey", lambda _, places: (first(places[0], unknown[0]),)
     )
