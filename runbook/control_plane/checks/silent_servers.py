@@ -5,6 +5,8 @@ question that has timed out gets only a moment the next time. If it times out ag
 server may be back but slow. The proof comes from the disks: a member appends to its log when a leader is elected, and
 before a write is acknowledged. So the earlier silence stands only if no member's log has changed since it began.
 Otherwise the question is put again, with its whole time.
+
+A leader without clients writes nothing, so the logs alone are not enough. Most members must also answer for themselves.
 """
 
 from collections.abc import Mapping, Sequence
@@ -14,6 +16,7 @@ from runbook.base.clock import Clock
 from runbook.base.untrusted import parse_digits
 from runbook.control_plane.checks.scripts import shell
 from runbook.hosts.commands import read_only_script
+from runbook.hosts.programs.member_questions import STATUS_SUBJECT
 from runbook.hosts.programs.repair_files import wal_directory
 from runbook.plan.plan import Node
 from runbook.plan.sequels import AskHosts
@@ -77,7 +80,12 @@ class SilentServers:
         silence = self._silences.by_host_and_subject.get((host, command.awaits))
         if self._silences.has_seen_life or silence is None or silence.timeout < command.timeout:
             return None
-        return silence
+        return silence if self._are_silent_members_a_minority() else None
+
+    def _are_silent_members_a_minority(self) -> bool:
+        """Return True if a leader would be seen, because most members still get their whole time for their status."""
+        silent = [node for node in self._members if (node.name, STATUS_SUBJECT) in self._silences.by_host_and_subject]
+        return 2 * len(silent) < len(self._members)
 
     def _is_dead_since(self, moment: float) -> bool:
         """Return True if every member's host shows that its log is older than this moment."""

@@ -7,12 +7,14 @@ from runbook.plan.step import Command, Target
 
 QUERY_TIMEOUT = 5.0
 """Seconds for one query to etcd: a running member answers at once, and a dead cluster must not delay the checks."""
+STATUS_SUBJECT = "status"
+"""What the question for a member's own status ``awaits``."""
 
 
 def status_question(target: Target) -> Command:
     """Return the status command for the host's own member. It needs no quorum, and runs before tools are uploaded."""
     question = clients.etcdctl(target, "endpoint", "status", "-w", "json", timeout=QUERY_TIMEOUT, early=True)
-    return replace(question, needs_patience=True, awaits="status")
+    return replace(question, needs_patience=True, awaits=STATUS_SUBJECT)
 
 
 def member_list_question(target: Target) -> Command:

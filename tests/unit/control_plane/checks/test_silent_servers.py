@@ -96,6 +96,14 @@ def test_a_slow_member_is_heard_once_the_cluster_has_shown_a_quorum(cluster):
     assert result.ok
 
 
+def test_slow_members_that_may_have_a_leader_are_heard_although_none_has_written(cluster):
+    """A leader writes nothing while no API server runs, and an etcd in another directory leaves these logs alone."""
+    cluster.look(host=OTHER)
+    cluster.delays = {HUNG: 4, OTHER: 4}
+    result, _ = cluster.look()
+    assert result.ok
+
+
 @pytest.mark.parametrize(
     ("command", "host"),
     [
