@@ -90,9 +90,13 @@ class SavedReverts:
                 yield copy, saved
 
     def list_returned_objects(self) -> set[str]:
-        """Return the objects that runs from the same source have brought back, unless they were rolled back."""
+        """Return the objects that runs from the same source have brought back, unless they were rolled back.
+
+        A moment is the same source in every cluster, so only the copies that this cluster's secret opens count.
+        """
         copies = [*KeptCopy.list_reverts(f"*-{self._hash_of_source}"), KeptCopy.from_source(self.entries[0].source)]
-        return {name for copy in copies if copy for name in copy.read_record().settled}
+        own_copies = (copy for copy in copies if copy and copy.read(self.secret))
+        return {name for copy in own_copies for name in copy.read_record().settled}
 
     def choose_file(self, saved: RevertCopy) -> KeptCopy:
         """Return where a copy belongs. Another content gets another file, because an open run may need the first."""

@@ -146,6 +146,19 @@ def test_access_stays_revoked_after_etcd_has_forgotten_that_a_revert_had_brought
     assert list_work(select(world, before, "secret/shop/vendor")) == {"vendor": "create"}
 
 
+def test_a_revert_to_the_same_moment_in_another_cluster_holds_no_access_back(world):
+    world.put(NAMESPACE, secret := make_object("Secret", "vendor"))
+    before = mark_revision(world)
+    world.delete(secret)
+    through = mark_revision(world)
+    select(world, before, through=through)
+    (copy,) = KeptCopy.list_reverts("*")
+    copy.write(b"{}", b"the secret of another cluster")
+    with copy.recording() as record:
+        record.settled = ["secret/shop/vendor"]
+    assert list_work(select(world, before, through=through)) == {"vendor": "create"}
+
+
 @pytest.mark.parametrize("kind", ["Secret", "RoleBinding"])
 def test_access_has_a_warning_if_etcd_has_forgotten_the_later_writes(world, kind):
     world.put(NAMESPACE, access := make_object(kind, "vendor"))
