@@ -38,6 +38,15 @@ def name_copy(plan: Plan) -> str:
     return f"{plan.name}-{hashlib.sha256(what.encode()).hexdigest()[:12]}"
 
 
+def describe_bare_parcel() -> parcel.ParcelNote:
+    """Return the note about what a deletion's copy lacks if it is only a parcel."""
+    saw = (
+        "a copy that runbook 0.4.0 saved lacks field managers and earlier pod templates, so all pods get the "
+        "newest version"
+    )
+    return parcel.ParcelNote("old-copy", saw, "if a rollout was held back, decline, and name a backup")
+
+
 def name_revert_copy(plan_name: str, entries: Sequence[Revert]) -> str:
     """Return how the name of a copy with exactly this selection begins."""
     selected = sorted((entry.target, entry.source, entry.through, entry.restored) for entry in entries)

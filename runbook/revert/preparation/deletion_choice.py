@@ -16,7 +16,7 @@ from runbook.plan import note_ids
 from runbook.plan.object_name import parse_object
 from runbook.plan.repairs import Undelete
 from runbook.plan.step import Command
-from runbook.revert.objects import choice, cluster_objects, parcel, recent, roles, selection, volumes
+from runbook.revert.objects import choice, cluster_objects, migrations, parcel, recent, roles, selection, volumes
 from runbook.revert.objects.choice import DeletionCandidate
 from runbook.revert.objects.deletion import Deletion
 from runbook.revert.objects.item import POD, ParcelItem, controller_of, digest, id_of
@@ -149,11 +149,7 @@ class DeletionChooser:
         if selected.deletion.metadata.late:
             notes.append(_late_writes_note(selected))
         if selected.deletion.parcel:
-            description = (
-                "a copy that runbook 0.4.0 saved lacks field managers and earlier pod templates, so all pods get the "
-                "newest version"
-            )
-            notes.append(ParcelNote("old-copy", description, "if a rollout was held back, decline, and name a backup"))
+            notes.append(migrations.describe_bare_parcel())
         alternatives = [candidate for candidate in candidates if candidate is not selected]
         return _Choice(entry, selected, alternatives, notes, is_only_in_saved_copy=selected.copy not in from_source)
 
