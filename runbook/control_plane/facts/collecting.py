@@ -200,7 +200,7 @@ class Driver:
         ask: AskHosts | None = None,
     ) -> None:
         self._hosts = hosts
-        self._ask = ask or hosts.ask
+        self._ask = ask
         self._places = {target.name: target.host for target in targets}
         self._is_patient = is_patient
         self._tell = tell
@@ -289,7 +289,7 @@ class Driver:
         to_send = dict(commands_by_host)
         for host in self.overloads.keys() & to_send.keys():
             to_send[host] = [replace(command, parallel=False) for command in to_send[host]]
-        return self._ask(to_send)
+        return (self._ask or self._hosts.ask)(to_send)
 
     def _announce_retry(self, late: Sequence[Question]) -> None:
         hosts = ", ".join(dict.fromkeys(question.host for question in late))
