@@ -7,8 +7,8 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
+from runbook.backup.textfile import Textfile
 from runbook.hosts.programs.identity import count_lasting
-from runbook.operate.view.textfile import Textfile
 from runbook.plan.backup_plan import Backup
 from runbook.snapshots.stores.sidecar import Sidecar
 

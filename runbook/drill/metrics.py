@@ -4,8 +4,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from runbook.backup.textfile import Textfile
 from runbook.drill.record import Json
-from runbook.operate.view.textfile import Textfile
 
 METRICS = Textfile(
     "runbook_drill_",

@@ -5,10 +5,10 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
+from runbook.backup.schedule.templating import fill
 from runbook.base.age_keys import choose_identity_file
 from runbook.base.errors import UsageError
 from runbook.base.redaction.typed import mask_input
-from runbook.operate.view.templating import fill
 from runbook.plan.backup_plan import Backup
 from runbook.plan.drill_plan import Drill
 from runbook.plan.file.drill import NO_HOSTS

@@ -5,10 +5,10 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from runbook import __version__
+from runbook.backup.schedule import installed_units
+from runbook.backup.schedule.templating import fill
 from runbook.base.errors import UsageError
 from runbook.base.files import decode_text
-from runbook.operate.view import installed_units
-from runbook.operate.view.templating import fill
 from runbook.plan.cron import longest_gap, parse_cron, shortest_gap
 from runbook.plan.drill_plan import Drill, DrillSchedule
 from runbook.plan.file.writer import format_scalar

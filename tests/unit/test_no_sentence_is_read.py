@@ -43,7 +43,7 @@ READERS = {
     "engine/runs/migrations.py": "0.1.0, which stored no code for a refusal",
     "snapshots/stores/bucket_errors.py": "obstore",
     "snapshots/stores/host.py": "strerror",
-    "operate/view/installed_units.py": "the first line of the units that releases have installed",
+    "backup/schedule/installed_units.py": "the first line of the units that releases have installed",
 }
 """All modules that search for two words or more, and whose words they are."""
 

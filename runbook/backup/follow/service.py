@@ -14,11 +14,11 @@ from runbook.backup.follow.follower import Follower, translating_to_unavailable
 from runbook.backup.follow.member import FollowedMember
 from runbook.backup.follow.plan_file import PlanChanged, WatchedPlanFile, require_followable
 from runbook.backup.member_choice import targets
+from runbook.backup.textfile import Textfile
 from runbook.base.background import run_in_thread
 from runbook.base.errors import HostLocked, Refused, RunbookError
 from runbook.base.text import duration
 from runbook.hosts.connecting import enter_lab
-from runbook.operate.view.textfile import Textfile
 from runbook.plan.backup_plan import Backup, LogShipping
 from runbook.snapshots.stores.registry import open_store
 

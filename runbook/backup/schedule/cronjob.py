@@ -16,10 +16,10 @@ from urllib.parse import urlsplit
 
 from runbook.backup.origin import CA_FILES
 from runbook.backup.schedule.naming import ValidSchedule, schedule_error
+from runbook.backup.schedule.templating import fill
 from runbook.base.errors import NextStep
 from runbook.base.pasting import format_command, format_word
 from runbook.hosts.programs.kubeadm_certificates import kubeadm_pki_directory
-from runbook.operate.view.templating import fill
 from runbook.plan.backup_plan import Backup
 from runbook.plan.durations import format_duration
 from runbook.plan.file.backup import store_as_plan_values

@@ -7,9 +7,9 @@ import shlex
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from runbook.backup.schedule import installed_units
+from runbook.backup.schedule.templating import fill
 from runbook.base.pasting import format_command
-from runbook.operate.view import installed_units
-from runbook.operate.view.templating import fill
 from runbook.plan.backup_plan import Backup
 from runbook.plan.login_options import LoginOptions, as_options, format_destination
 

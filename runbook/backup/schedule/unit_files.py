@@ -8,14 +8,13 @@ import pwd
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from runbook.backup.schedule import install_script
+from runbook.backup.schedule import install_script, installed_units
+from runbook.backup.schedule.installed_units import quote, to_calendar_lines
 from runbook.backup.schedule.naming import ValidSchedule, validate_schedule
+from runbook.backup.schedule.templating import fill
 from runbook.base.errors import UsageError
 from runbook.base.files import replace_file
 from runbook.base.pasting import format_command
-from runbook.operate.view import installed_units
-from runbook.operate.view.installed_units import quote, to_calendar_lines
-from runbook.operate.view.templating import fill
 from runbook.plan.backup_plan import Backup
 from runbook.plan.cron import parse_cron
 from runbook.plan.durations import format_duration

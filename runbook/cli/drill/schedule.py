@@ -4,11 +4,11 @@ from pathlib import Path
 
 import click
 
+from runbook.backup.schedule import installed_units
 from runbook.cli.executable import find_service_executable
 from runbook.cli.options import OUTPUT, PLAN
 from runbook.cli.snapshot.output import print_notice, show
 from runbook.drill.schedule import render
-from runbook.operate.view import installed_units
 from runbook.plan.file.load import load_drill
 
 

@@ -7,10 +7,10 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from runbook import __version__
+from runbook.backup.schedule.templating import fill
 from runbook.base.errors import UsageError
 from runbook.base.files import decode_text
 from runbook.drill.schedule import KEYS_DIRECTORY, timing_faults
-from runbook.operate.view.templating import fill
 from runbook.plan.drill_plan import Drill
 from runbook.plan.file.writer import format_scalar
 from runbook.plan.fleet_plan import Inventory

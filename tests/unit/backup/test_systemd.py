@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from runbook.backup.schedule import unit_files
+from runbook.backup.schedule.installed_units import quote_word, to_calendar_lines
 from runbook.backup.schedule.render import render
 from runbook.base.errors import UsageError
-from runbook.operate.view.installed_units import quote_word, to_calendar_lines
 from runbook.plan.cron import parse_cron
 from runbook.plan.file.load import load_drill
 from tests.support.backup_plan import S3, Json, make_backup_plan, units

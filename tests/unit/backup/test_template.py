@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
-from runbook.operate.view.templating import fill
+from runbook.backup.schedule.templating import fill
 from runbook.plan.file.writer import format_scalar
 from runbook.plan.plan import StoreLocation
 from tests.support.backup_plan import containers, cronjob, make_backup_plan, rules, units

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from runbook.backup.schedule import installed_units
 from runbook.hosts.programs import certificates
-from runbook.operate.view import installed_units
 from runbook.snapshots.stores.cluster_names import distinct_name
 from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.support.driver.in_process import invoke
