@@ -51,10 +51,9 @@ class Archive:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        with contextlib.suppress(OSError):
-            self._zstd.close()
-        with contextlib.suppress(OSError):  # a full disk was already reported
-            self._file.close()
+        for layer in (self._tar, self._zstd, self._file):
+            with contextlib.suppress(OSError):  # a full disk was already reported
+                layer.close()
         with contextlib.suppress(FileNotFoundError):
             self._part.unlink()
 

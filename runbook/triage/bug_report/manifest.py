@@ -196,7 +196,8 @@ def describe_silent_host(host: str, why: str) -> str:
 
 def next_steps(path: str, name: str) -> tuple[NextStep, ...]:
     """Return the next step: read the archive before sending it."""
-    read = format_command(t"tar --zstd -xOf {path} {name}/README.txt")
+    readme = f"{name}/README.txt"
+    read = format_command(t"tar --zstd -xOf {path} {readme}")
     return (NextStep(read, "read README.txt, and then the other files, before you send the archive"),)
 
 
