@@ -41,7 +41,8 @@ def responder(cluster: Lab, tmp_path: Path) -> Iterator[LabDriver]:
 
 @pytest.fixture
 def team(cluster: Lab) -> SyncedTeam:
-    return SyncedTeam(partial(kubectl, cluster), unique("team")).open()
+    """No pod starts on this lab, so a rollout of one would never end."""
+    return SyncedTeam(partial(kubectl, cluster), unique("team"), replicas=0).open()
 
 
 def run(responder: LabDriver, *words: str | Path, code: int = 0) -> str:

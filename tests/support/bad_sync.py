@@ -22,6 +22,7 @@ class SyncedTeam:
     kubectl: Callable[..., str]
     name: str
     count: int = 20
+    replicas: int = 1
 
     def __call__(self, *words: str, input: str | None = None) -> str:
         return self.kubectl(f"--namespace={self.name}", *words, input=input)
@@ -64,7 +65,7 @@ class SyncedTeam:
     def _build_object(self, number: int, version: str, with_extras: bool) -> dict:
         data = {"version": version, **({"extra": ""} if with_extras else {})}
         if number < 2:
-            body = deployment(f"web-{number}", 1)
+            body = deployment(f"web-{number}", self.replicas)
             variables = [{"name": name.upper(), "value": value} for name, value in data.items()]
             body["spec"]["template"]["spec"]["containers"][0]["env"] = variables
         elif number < 4:
