@@ -259,17 +259,35 @@ def select_by_plan(plan: Plan, verb: str) -> Run:
 def no_open_run_error(plan: Plan) -> UsageError:
     """Return the error for a command that needs an open run of the plan on this machine."""
     file = format_word(plan.file)
+    other_runs = [
+        NextStep(
+            format_command(t"runbook status {run.id}"),
+            "shows another open run on these hosts, such as a revert. If you mean that run, give its ID",
+        )
+        for run in _list_open_runs_on_hosts(plan)[:MAX_LISTED_RUNS]
+    ]
     return UsageError(
         f"{plan.file} has no open run on this machine",
         reference="no-run-known",
         facts="nothing was changed",
         meaning=_PER_USER_NOTE,
         next=(
+            *other_runs,
             NextStep(f"runbook status {file}", "asks the hosts for a run, and changes nothing"),
             NextStep(f"runbook adopt {file}", "takes over a run that was started on another machine"),
             NextStep("runbook runs", "lists the runs on this machine"),
         ),
     )
+
+
+def _list_open_runs_on_hosts(plan: Plan) -> list[Run]:
+    """Return the open runs that have the plan's name and one of its hosts, whatever they do. The newest is first."""
+    found = []
+    for local_run in _keep_open_runs(_load_unclosed_runs(_list_namesakes(plan))):
+        run_plan = local_run.history and try_load_plan(local_run.run, local_run.history)
+        if run_plan and plan_handle.shares_a_host(plan, run_plan):
+            found.append(local_run.run)
+    return found
 
 
 def _has_work_after_closing(closed_run: LocalRun, verb: str) -> bool:

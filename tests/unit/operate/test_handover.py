@@ -5,6 +5,7 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+import yaml
 
 from runbook.engine.runs.directory import Run, all_runs
 from runbook.operate.approved_plan import try_load_plan
@@ -141,6 +142,18 @@ def test_another_cluster_with_the_same_name_has_other_runs(team: Colleagues, old
     team.check_out(old, new)
     team.silent = set(team.world.hosts)  # the fake has one cluster, whatever the route
     assert team.ends("rollback", FILE, code=2) == "no-run-known"
+
+
+@pytest.mark.parametrize("verb", ["finish", "report"])
+def test_a_plan_without_a_run_names_the_open_run_of_another_plan_for_its_hosts(team: Colleagues, verb: str) -> None:
+    run = team.restore(code=4)
+    document = yaml.safe_load(team.plan_path.read_text())
+    spec = {"repair": [{"restart": "m1"}], "nodes": document["spec"]["nodes"], "ssh": document["spec"]["ssh"]}
+    repair_path = team.home / "repair.yaml"
+    repair_path.write_text(yaml.safe_dump(document | {"kind": "EtcdRepair", "spec": spec}))
+    refused = team.runbook(verb, str(repair_path), code=2)
+    assert "no-run-known" in refused.stderr
+    assert f"runbook status {run.id}" in refused.stderr
 
 
 def test_the_file_gives_the_logins_but_approves_no_other_commands(team: Colleagues) -> None:
