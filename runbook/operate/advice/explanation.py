@@ -115,11 +115,11 @@ def _describe_awaited_nodes(history: RunHistory) -> list[str]:
         return [f"{names}: only the last checks are pending, and `runbook resume` runs them"]
     they, are = ("it", "is") if len(history.awaited_nodes) == 1 else ("they", "are")
     catch_up = catch_up_command(history, history.run_id)
+    absence = f"{names} {are} absent: once {they} {are} back, type `{catch_up}` to run the pending steps there"
+    if not history.has_ever_begun(history.step_with_effect(Effect.BEGINS_OUTAGE)):
+        return [absence]  # the old cluster is unchanged, so a host that boots joins it again
     boot_note = ABSENT_ETCD_FAILS_REQUESTS if history.api_only_hosts or history.etcd_unit else ABSENT_ETCD_HARMLESS
-    return [
-        f"{names} {are} absent: once {they} {are} back, type `{catch_up}` to run the pending steps there",
-        boot_note,
-    ]
+    return [absence, boot_note]
 
 
 def absent_node_notes(history: RunHistory) -> list[str]:

@@ -2,6 +2,7 @@
 
 import json
 from dataclasses import replace
+from itertools import takewhile
 
 import pytest
 
@@ -12,7 +13,7 @@ from runbook.operate.advice.run_commands import advice_for_run
 from runbook.operate.replay import replay
 from runbook.plan.check import CheckList
 from runbook.plan.finding import Finding, Severity
-from runbook.plan.step import EMPTY_PROBE, Phase, Step
+from runbook.plan.step import EMPTY_PROBE, Effect, Phase, Step
 from runbook.plan.transport import HOST_LOCK_PATH
 from tests.support.check_lists import all_checks
 from tests.support.fake.hosts import FaultInjector
@@ -208,6 +209,17 @@ def test_the_halt_message_says_what_the_absent_node_still_has_to_do() -> None:
     assert isinstance(simulation.error, Halted)
     golden(simulation.error.meaning)
     assert simulation.error.next[0].startswith("runbook resume ")
+
+
+def test_before_the_outage_nothing_says_that_the_absent_etcd_would_have_no_quorum() -> None:
+    """The old cluster still runs, so a host that boots joins it again."""
+    simulation = Simulation(plan())
+    simulation.session("forward", silent=GONE, without=GONE)
+    outage_step = replay(simulation.lines).step_with_effect(Effect.BEGINS_OUTAGE)
+    preparation = list(takewhile(lambda line: line.get("step") != outage_step, simulation.lines))
+    first_note, *_ = absent_node_notes(replay(preparation))
+    assert "m3 is absent" in first_note
+    assert explanation.ABSENT_ETCD_HARMLESS not in first_note
 
 
 # What a node that is back is asked before its first step, and after its last.
