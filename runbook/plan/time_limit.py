@@ -10,7 +10,8 @@ COMMAND_TIMEOUT_OPTION = "--command-timeout"
 COMMAND_TIMEOUT_OPTION_OR_KEY = f"{COMMAND_TIMEOUT_OPTION}, or {COMMAND_TIMEOUT_KEY} for `resume --plan`,"
 """For a command that has the option and starts a run. `resume` does not have the option."""
 STEP_TIMEOUT_SETTING = "the step's `timeout`"
-CONNECT_TIMEOUT_SETTING = "--connect-timeout or spec.ssh.connectTimeout"
+CONNECT_TIMEOUT_SETTING = "spec.ssh.connectTimeout, or --connect-timeout if the command has that option,"
+"""`run`, `preview` and `resume` do not have the option."""
 
 
 class TimeLimit(float):
