@@ -249,3 +249,31 @@ def test_an_immutable_object_blocks_and_partial_works_after_a_compaction(
     assert team.read_state() == good
     assert team.get("configmap/frozen")["data"] == {"value": "new"}
     assert list_not_back(responder) == [f"configmap/{team.name}/frozen"]
+
+
+@pytest.mark.timeout(2400)
+def test_a_revert_of_100_mb_completes_and_is_rolled_back(responder: LabDriver) -> None:
+    count, size = 112, 900_000
+    name = unique("large")
+    in_namespace = partial(kubectl, responder.lab, f"--namespace={name}")
+    in_namespace("create", "namespace", name)
+
+    def write(verb: str, letter: str) -> None:
+        body = {"apiVersion": "v1", "kind": "ConfigMap", "data": {"text": letter * size}}
+        objects = ({**body, "metadata": {"name": f"part-{n}", "labels": {"large": "yes"}}} for n in range(count))
+        in_namespace(verb, "--validate=false", "-f-", input="\n".join(map(json.dumps, objects)))
+
+    def count_objects_with(letter: str) -> int:
+        texts = in_namespace("get", "configmaps", "-llarge", "--chunk-size=10", "-ojsonpath={.items[*].data.text}")
+        return texts.split().count(letter * size)
+
+    write("create", "a")
+    before = read_revision(responder)
+    write("replace", "b")
+    responder.time_limit = 1200
+
+    revert(responder, "--to", before, "--through", read_revision(responder), "--yes")
+    assert count_objects_with("a") == count
+
+    run(responder, "rollback", "--yes")
+    assert count_objects_with("b") == count
