@@ -4,7 +4,7 @@ import pytest
 
 from tests.integration.compat.incidents import BEFORE_THE_DELETION, FORMER, INCIDENTS, NEW_ADDRESS, lose_the_shop
 from tests.integration.compat.release_driver import ReleaseDriver
-from tests.integration.compat.releases import WITH_FACTS
+from tests.integration.compat.releases import WITH_ACCEPTED_REVISION, WITH_FACTS
 from tests.lab.repairkit import LEFT, MANIFESTS, members
 from tests.support.driver.witness import takes_writes
 from tests.support.killed_release import FILES, assert_whole, certificate, kill_after
@@ -52,6 +52,16 @@ def finish(at):
     assert {at.sh(node.name, LEFT) for node in at.lab.nodes} == {""}
 
 
+def finish_restore(at, release):
+    """A restore leaves the record of its fork. Without the accepted revision, `finish` also keeps the old data."""
+    (run,) = (at.home / "state/runs").iterdir()
+    at.runbook("finish", "--yes")
+    if release not in WITH_ACCEPTED_REVISION:
+        at.runbook("finish", run.name, "--discard-kept", "--yes")
+    left = at.sh("m1", f"find /var/lib -path '*{run.name}*'").split()
+    assert set(left) <= {f"/var/lib/etcd-runbook/forks/{run.name}.json"}
+
+
 @pytest.mark.parametrize("name", INCIDENTS)
 def test_a_repair_is_rolled_back_and_a_second_one_is_resumed(release, name, fresh_lab, tmp_path):
     at = ReleaseDriver(fresh_lab(nodes=INCIDENTS[name].nodes), tmp_path)
@@ -86,5 +96,8 @@ def test_after_a_compaction_a_run_is_resumed_from_the_releases_copy(release, kep
     compact(at)
     at.runbook("resume", "--output", "json")
     assert get(at, "secret/db")["data"] == {"password": "c2VjcmV0"}
-    finish(at)
+    if kept == "objects":
+        finish(at)
+    else:
+        finish_restore(at, release)
     assert [*tmp_path.glob("state/copies/*"), *tmp_path.glob("state/deleted/*")] == []
