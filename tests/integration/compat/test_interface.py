@@ -67,7 +67,6 @@ def play_incident_and_require_success(driver, release):
     call("prune", "snapshot", "prune", backup, "--dry-run")
     call("lab status", "lab", "--name", lab.name, "status")
     call("triage", "triage", *login)
-    call("history", "history", *login)
     call("extract", "snapshot", "extract", driver.snapshot, "secret/default/known")
     call("diff", "snapshot", "diff", driver.snapshot, driver.home / "fetched.db")
     call("drill", "drill", newest)
@@ -79,6 +78,7 @@ def play_incident_and_require_success(driver, release):
     call("status", "status")
     call("runs", "runs")
     call("report", "report")
+    call("history", "history", *login)  # only now have both programs a restore in their history
     call("resume a complete run", "resume")
     call("diagnose", "diagnose", driver.plan, "-o", driver.home / "diagnosis.tar.zst")
     call("rollback without consent", "rollback")
