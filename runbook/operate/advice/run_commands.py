@@ -262,6 +262,8 @@ def _unfinished_rollback_advice(history: RunHistory, run_id: str) -> tuple[NextS
     if history.generation.data_to_restore == RESTORED_DATA:
         activity = "switching back to the restored data"
     resume_note = f"continues {activity}"
+    if history.is_undoing_generation:
+        resume_note = f"undoes {activity}, which you can then start again"
     if silent_hosts:
         resume_note += f", once {format_hosts_answer(silent_hosts)}"
     reverse_step = rollback_command(history, run_id)

@@ -174,6 +174,8 @@ def _forward(simulation: Simulation, case: Case, ended: str) -> list[str]:
 def _backward(simulation: Simulation, case: Case, ended: str) -> list[str]:
     if case.second >= 0:
         simulation.session("backward", FaultInjector(case.second, case.second_kind))
+        if replay(simulation.lines).is_undoing_generation:  # as in `_returning`, the next command only ends that undo
+            simulation.session("backward")
     again = simulation.session("backward") if simulation.state != "rolled-back" else "rolled-back"
     if again != "rolled-back":
         return [

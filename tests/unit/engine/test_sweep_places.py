@@ -7,8 +7,10 @@ from dataclasses import dataclass
 
 import pytest
 
+from runbook.operate.replay import replay
 from runbook.restore.steps.outage import StartEtcd
 from tests.support.fake import mutations
+from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.places import EARLY_UNDO, LAYOUTS, OWN_WAL, UNDO, Census, draw_cases, list_accidents
 from tests.support.fake.sweep import Case, assert_all_end_well, double_accident_cases, play_one_case
 from tests.support.patching import everywhere
@@ -55,6 +57,18 @@ def test_each_share_of_the_accidents_ends_well(story: str, share: int) -> None:
 @pytest.mark.gate("sweep")
 def test_pairs_of_accidents() -> None:
     assert_all_end_well(double_accident_cases(300, SEED))
+
+
+@pytest.mark.gate("proof")
+def test_a_late_rollback_that_is_stuck_in_its_undo_says_that_resume_does_not_roll_back() -> None:
+    case = Case(776, "laptop", "backward", wal=True, pace=1, second=175, second_kind="silent")
+    simulation = case.simulation()
+    simulation.session("forward", FaultInjector(case.at, case.kind, seed=case.pace))
+    simulation.adopt()
+    simulation.session("backward", FaultInjector(case.second, case.second_kind))
+    assert replay(simulation.lines).is_undoing_generation
+    assert simulation.error.next[0].note.startswith("undoes the rollback, which you can then start again")
+    assert play_one_case(case) == []
 
 
 @dataclass(frozen=True)
