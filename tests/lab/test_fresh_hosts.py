@@ -87,6 +87,8 @@ def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: LabDri
     responder.runbook("rollback", code=2)
     responder.runbook("rollback", "--discard-writes")
     responder.runbook("finish", "--yes")
+    assert all("kept-by-finish" in files for files in run_on_all(responder, FILES)), "clients could write to that data"
+    responder.runbook("finish", responder.plan, "--discard-kept", "--yes")
     assert run_on_all(responder, FILES) == empty
     assert run_on_all(responder, f"cat {POLICY}") == ["other\n"] * 3
     assert run_on_all(responder, LEFT) == [""] * 3

@@ -123,7 +123,8 @@ def test_what_is_left_after_all_was_undone(walk: Walk) -> None:
         not any(b"/test/later" in repr(kv).encode() for kv in keys_of(lab, target.name)["kvs"]) for target in rig.nodes
     )
     said(rig.ask({target.name: probe_may_roll_back(target) for target in rig.nodes}))
-    succeeded(rig.act({target.name: remove_run_files(target) for target in (*rig.nodes, *rig.workers)}, "sweep"))
+    names = (f".{run}.discarded", f"{run}.manifests")
+    succeeded(rig.act({target.name: remove_run_files(target, names) for target in (*rig.nodes, *rig.workers)}, "sweep"))
     script = 'ls -A /var/lib/etcd-runbook /var/lib/etcd-runbook.lock 2> /dev/null || :; ls -A "$1"; ls -A "$2"'
     left = on_all((target.name for target in rig.nodes), lambda h: sh(lab, h, script, DATA, MANIFESTS).split())
     names = ["member", "etcd.yaml", "kube-apiserver.yaml", "kube-controller-manager.yaml", "kube-scheduler.yaml"]
