@@ -166,7 +166,7 @@ def restore_and_rollback(h):
     h.has("new", h.data / ".r.discarded/member/snap/db", h.wal / ".r.discarded/0.wal")
     h.step(script(f"{RESTORE}/unrestore"), h.run, *places)
     h.step(script(f"{RESTORE}/unlock"), lock, "r")
-    h.step(script(f"{RESTORE}/sweep"), *places, h.run, "")
+    h.step(script(f"{RESTORE}/sweep"), *places, h.run, "", ".r.discarded r.manifests")
     assert h.files() == before
 
 
