@@ -91,7 +91,8 @@ def test_empty_hosts_are_built_from_a_bundle_and_emptied_again(responder: LabDri
     responder.runbook("finish", responder.plan, "--discard-kept", "--yes")
     assert run_on_all(responder, FILES) == empty
     assert run_on_all(responder, f"cat {POLICY}") == ["other\n"] * 3
-    assert run_on_all(responder, LEFT) == [""] * 3
+    assert run_on_all(responder, LEFT) == ["/var/lib/etcd-runbook\n"] * 3
+    assert run_on_all(responder, "ls -A /var/lib/etcd-runbook") == ["forks\n"] * 3
 
 
 def test_triage_leads_to_new_machines_with_the_teams_steps_and_key(responder: LabDriver, monkeypatch) -> None:

@@ -4,6 +4,8 @@ import json
 
 DATA = ("kinds", "scripts", "data")
 """Objects whose keys are data, not interface."""
+BY_CHANCE = (".changed_nodes",)
+"""Keys that are there only if a Node happened to send a heartbeat. Their types are still compared."""
 TYPES = {dict: "object", list: "array", str: "string", int: "number", float: "number", bool: "boolean"}
 
 
@@ -36,6 +38,8 @@ def broken(released, today):
     for path, types in released.items():
         lists = (path[: at + 2] for at in range(len(path)) if path.startswith("[]", at))
         if any(items not in today and "array" in today.get(items[:-2], ()) for items in lists):
+            continue
+        if path not in today and path.endswith(BY_CHANCE):
             continue
         if path not in today:
             found.append(f"{path} is gone")
