@@ -27,6 +27,7 @@ READERS = {
     "control_plane/facts/collectors/api.py": "kubectl",
     "control_plane/facts/collectors/damaged_objects.py": "kube-apiserver",
     "control_plane/facts/collectors/nodes.py": "kube-apiserver",
+    "control_plane/facts/collectors/services.py": "kube-apiserver",
     "hosts/programs/etcd.py": "etcd",
     "triage/bug_report/collect.py": "the mark that a script leaves where it cuts a log",
     "triage/plan_writing/snapshot_argument.py": "stat",

@@ -1,5 +1,6 @@
 """Look at a host's services, and read their recent errors: one that is ready, or leads, may still not work."""
 
+import re
 from dataclasses import replace
 
 from runbook.base.redaction import redact
@@ -23,6 +24,8 @@ WATCH_SECONDS = 5
 _NAMED_IN_ADVICE = ("force-new-cluster", "proxy", "data-dir", "initial-advertise-peer-urls")
 _SETTLED_AGE = 75
 """The age of an API server at which its start, when it refuses everybody, has left the recent logs."""
+_UNDECODABLE = re.compile(r"cacher \((?!.*conversion webhook).*(?:decod|unmarshal|proto: |json parse|yaml: )")
+"""No start of an API server causes this error, so it counts at any age."""
 
 
 def _find_failing(visit: Visit) -> list[str]:
@@ -81,37 +84,40 @@ SERVICES = Collector(
 SERVICES_AGAIN = Collector("services", "the logs of failing services", Cost.EXPENSIVE, _collect, _needs_second_look)
 
 
-def _find_settled_services(visit: Visit) -> list[Service]:
+def _are_api_servers_settled(visit: Visit) -> bool:
     servers = (host.services.named(API_SERVER) for host in visit.known.hosts if host.services)
     ages = [service.age or 0 for service in servers if service and service.running]
-    if not visit.host_facts.services or min(ages, default=0) < _SETTLED_AGE:
+    return min(ages, default=0) >= _SETTLED_AGE
+
+
+def _find_services_to_read(visit: Visit) -> list[Service]:
+    if not visit.host_facts.services:
         return []
-    return [
-        service
-        for service in visit.host_facts.services.services
-        if service.name in API_AND_CONTROLLERS and service.recent_log
-    ]
+    names = API_AND_CONTROLLERS if _are_api_servers_settled(visit) else (API_SERVER,)
+    return [service for service in visit.host_facts.services.services if service.name in names and service.recent_log]
 
 
 def _question(service: Service, after: int) -> Command:
     return replace(read_only_script(RECENT_ERRORS_SCRIPT, str(after), *service.recent_log), parallel=True)
 
 
-def _find_known_errors(log: str) -> list[str]:
-    return [line for line in masked_lines(log) if logs.find_innermost([extract_message(line)], LogKind.RUNNING)]
+def _find_known_errors(visit: Visit, log: str) -> list[str]:
+    is_settled = _are_api_servers_settled(visit)
+    lines = (line for line in masked_lines(log) if is_settled or _UNDECODABLE.search(line))
+    return [line for line in lines if logs.find_innermost([extract_message(line)], LogKind.RUNNING)]
 
 
 def _collect_logged_errors(visit: Visit) -> Collecting[tuple[LoggedError, ...]]:
-    services = _find_settled_services(visit)
+    services = _find_services_to_read(visit)
     answers = yield {service.name: _question(service, 0) for service in services}
-    first_errors = {name: _find_known_errors(answer.out) for name, answer in answers.items()}
+    first_errors = {name: _find_known_errors(visit, answer.out) for name, answer in answers.items()}
     questions = {service.name: _question(service, WATCH_SECONDS) for service in services if first_errors[service.name]}
     if not questions:
         return ()
     errors = []
     answers = yield questions
     for name, answer in answers.items():
-        new_errors = [line for line in _find_known_errors(answer.out) if line not in first_errors[name]]
+        new_errors = [line for line in _find_known_errors(visit, answer.out) if line not in first_errors[name]]
         errors.append(
             LoggedError(name, extract_message((new_errors or first_errors[name])[-1]), goes_on=bool(new_errors))
         )
@@ -123,5 +129,5 @@ RUNNING = Collector(
     "the logs of running services",
     Cost.REQUEST,
     _collect_logged_errors,
-    lambda visit: bool(_find_settled_services(visit)),
+    lambda visit: bool(_find_services_to_read(visit)),
 )
