@@ -1,5 +1,6 @@
 """The one interface through which the flow of a run reaches a repair, an undelete or a revert."""
 
+from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -54,13 +55,13 @@ class Extension:
         return ()
 
 
-class RepairExtension(Extension):
+class RepairExtension(Extension, ABC):
     """An operation whose plan has ``spec.repair``. It builds its own procedure from those entries."""
 
+    @abstractmethod
     def build_procedure(self, entries: Sequence[Repair], nodes: Sequence[str], *, stacked: bool) -> Procedure:
         """Return the procedure of a new run. ``nodes`` are those that take part."""
-        raise NotImplementedError
 
+    @abstractmethod
     def adapt_to_run(self, procedure: Procedure, header: Mapping[str, Any]) -> Procedure:
         """Return the procedure with the steps that the run with this first line of its journal has begun with."""
-        raise NotImplementedError
