@@ -18,7 +18,7 @@ from runbook.revert.checks.afterwards import CHECK_AND_RESUME, with_names
 from runbook.revert.checks.beforehand import LIVE_OBJECTS, MAX_JOURNALLED_NAMES, NOTHING_TO_UNDELETE
 from runbook.revert.objects import (
     cluster_objects,
-    managers,
+    marks,
     parcel,
     rehearsal,
     source_comparison,
@@ -270,7 +270,7 @@ def _with_conflicting_fields(item: ParcelItem, unwritten: updates.Update | None)
 def _find_outcome(item: ParcelItem, live: Json, unwritten: updates.Update | None) -> _Outcome:
     content = content_digest(live, item.paths) if live else ""
     if content == item.content:
-        return _Outcome.UNMANAGED if item.managers and managers.is_pending(live) else _Outcome.REVERTED
+        return _Outcome.UNMANAGED if item.managers and marks.is_pending(live) else _Outcome.REVERTED
     if item.change == CONFLICT:
         return _Outcome.CONFLICT
     if content != item.replaced_content:

@@ -9,10 +9,10 @@ from typing import Any, NamedTuple
 from runbook.plan import note_ids
 from runbook.plan.deployment_tools import find_tool
 from runbook.plan.object_name import ObjectName
-from runbook.revert.objects import brakes, erasure, managers
+from runbook.revert.objects import brakes, erasure, marks
 from runbook.revert.objects.erasure import REPLICAS
 from runbook.revert.objects.field_sets import Authors, find_list_keys, without_fields
-from runbook.revert.objects.item import CONTROLLER_ANNOTATIONS, digest, kind_with_group
+from runbook.revert.objects.item import CLUSTER_IPS, CONTROLLER_ANNOTATIONS, digest, kind_with_group
 from runbook.revert.objects.merging import ABSENT, ListKeys, Merge, Path, is_same, list_changes, value_at
 from runbook.snapshots.etcd_files.objects import cleaning
 from runbook.snapshots.etcd_files.objects.cleaning import ANNOTATIONS, LAST_APPLIED, FieldPath, field_at
@@ -20,7 +20,6 @@ from runbook.snapshots.etcd_files.objects.decoding import Json
 
 _FOREIGN_ANNOTATIONS = (*CONTROLLER_ANNOTATIONS, "runbook/")
 """These are no content. The last ones mark the objects that a restore has edited."""
-_IPS = (("spec", "clusterIP"), ("spec", "clusterIPs"))
 _FINALIZERS = ("metadata", "finalizers")
 _OWNERS = ("metadata", "ownerReferences")
 _OWN_FINALIZERS = ("kubernetes.io", "k8s.io", "external-attacher/")
@@ -126,7 +125,7 @@ def content_of(body: Json) -> Json:
     content = _as_stored(kind, content)
     cleaning.strip(content, _list_assigned_to_kind(body))
     if _has_address(body):
-        cleaning.strip(content, _IPS)
+        cleaning.strip(content, CLUSTER_IPS)
     return content
 
 
@@ -192,14 +191,14 @@ def _find_assigned_fields(wanted: Json, now: Json) -> Iterator[FieldPath]:
     yield ("apiVersion",)
     yield from _list_assigned_to_kind(wanted)
     if _has_address(wanted) and _has_address(now):
-        yield from _IPS
+        yield from CLUSTER_IPS
     if _built_in_kind(kind_with_group(wanted)) == "persistentvolumeclaims":
         yield from (path for path in _SET_ONCE if field_at(wanted, path) is None)
 
 
 def _list_assigned_to_kind(body: Json) -> Iterator[FieldPath]:
     kind = _built_in_kind(kind_with_group(body))
-    yield from (path for path in cleaning.find_assigned_fields(kind, body) if path not in _IPS)
+    yield from (path for path in cleaning.find_assigned_fields(kind, body) if path not in CLUSTER_IPS)
     yield ("status",)
     if kind == "pods":
         yield ("spec", "nodeName")
@@ -267,14 +266,14 @@ def _mark_managers(wanted: Json, now: Json, removed: Collection[Path]) -> list[J
     entries = list(now["metadata"].get("managedFields") or ())
     if removed:  # the API server would keep the manager of an empty value in them, because it has not stored that value
         entries = [without_fields(entry, removed) for entry in entries if entry]
-    if managers.is_pending(now) or not (entries or managers.managers_of(wanted)):
+    if marks.is_pending(now) or not (entries or marks.managers_of(wanted)):
         return entries
     mark = {
-        "manager": managers.RUNBOOK_MANAGER,
+        "manager": marks.RUNBOOK_MANAGER,
         "operation": "Update",
         "apiVersion": wanted["apiVersion"],
         "fieldsType": "FieldsV1",
-        "fieldsV1": managers.REVERT_MARK,
+        "fieldsV1": marks.REVERT_MARK,
     }
     return [*filter(None, entries), mark]
 

@@ -16,7 +16,7 @@ from runbook.base.errors import Refused
 from runbook.plan.object_name import ObjectName
 from runbook.revert.objects import late_writes, selection
 from runbook.revert.objects.history import DeletionHistory
-from runbook.revert.objects.item import annotations_digest, digests
+from runbook.revert.objects.item import ReadObject, annotations_digest, digests
 from runbook.revert.objects.late_writes import SHORT_LIVED_KINDS, LaterIndex
 from runbook.revert.objects.parcel import compact_json
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, matches
@@ -157,7 +157,7 @@ class _Index(Index):
 
 
 def capture(
-    index: Index, roots: Collection[bytes], read: selection.ReadObject, history: DeletionHistory | None = None
+    index: Index, roots: Collection[bytes], read: ReadObject, history: DeletionHistory | None = None
 ) -> Deletion:
     """Return the deletion of these keys. ``index`` has all keys as they were before it. Raises Refused."""
     chosen = selection.Selection(index, roots, read, history)
@@ -179,7 +179,7 @@ def capture(
     return deletion
 
 
-def note_subresources(deletion: Deletion, index: Index, read: selection.ReadObject) -> None:
+def note_subresources(deletion: Deletion, index: Index, read: ReadObject) -> None:
     """Record which of its custom kinds have their status as a subresource."""
     metadata = deletion.metadata
     all_keys = [*deletion.objects, *(deletion.aside.objects if deletion.aside else ())]
@@ -192,7 +192,7 @@ def note_subresources(deletion: Deletion, index: Index, read: selection.ReadObje
         }
 
 
-def add(deletion: Deletion, index: Index, key: bytes, read: selection.ReadObject) -> None:
+def add(deletion: Deletion, index: Index, key: bytes, read: ReadObject) -> None:
     """Save one object, and with a claim its volume."""
     deletion.objects[key], body = _save_object(index, key, read)
     if kind_of(key) != _CLAIMS:
@@ -207,7 +207,7 @@ def add(deletion: Deletion, index: Index, key: bytes, read: selection.ReadObject
         deletion.metadata.policies[name] = field_at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
 
 
-def _add_late(deletion: Deletion, index: Index, later: LaterIndex, key: bytes, read: selection.ReadObject) -> None:
+def _add_late(deletion: Deletion, index: Index, later: LaterIndex, key: bytes, read: ReadObject) -> None:
     """Add an object that was written while the deletion was under way.
 
     One state of the object is to come back, and the other state is set aside. An object that was made anew may be
@@ -240,7 +240,7 @@ def _content_digests(body: Json) -> tuple[dict[str, str], str]:
     return digests({**body, "status": None}), annotations_digest(body)
 
 
-def _save_object(index: Index, key: bytes, read: selection.ReadObject) -> tuple[SavedObject, Json]:
+def _save_object(index: Index, key: bytes, read: ReadObject) -> tuple[SavedObject, Json]:
     revision, stored = index.read_stored(key)
     try:
         decoded = read(index, key)

@@ -8,9 +8,8 @@ from runbook.base.pasting import format_command
 from runbook.base.text import list_briefly
 from runbook.plan import note_ids
 from runbook.plan.object_name import ObjectName
-from runbook.revert.objects.item import CLAIM, DEFINITION, NAMESPACE, VOLUME, ObjectId, id_of
+from runbook.revert.objects.item import CLAIM, DEFINITION, NAMESPACE, VOLUME, ObjectId, ReadObject, id_of
 from runbook.revert.objects.parcel import ParcelNote
-from runbook.revert.objects.selection import ReadObject
 from runbook.snapshots.etcd_files.format.object_names import kind_of, parts_of
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json

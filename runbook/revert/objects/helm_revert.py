@@ -16,7 +16,7 @@ from runbook.base.text import list_briefly
 from runbook.plan import deployment_tools, note_ids
 from runbook.revert.objects import content, deletion_advice, erasure, helm, roles, selection
 from runbook.revert.objects.helm import Record, RecordError, Release
-from runbook.revert.objects.item import id_of
+from runbook.revert.objects.item import ReadObject, id_of
 from runbook.revert.objects.kept_fields import describe_field
 from runbook.revert.objects.parcel import ParcelNote
 from runbook.revert.objects.reversal import Reversal, States, Versions
@@ -63,7 +63,7 @@ class _Upgrade:
     present: Sequence[Record]
 
 
-def revert_releases(reversal: Reversal, states: States, read: selection.ReadObject) -> HelmWork:
+def revert_releases(reversal: Reversal, states: States, read: ReadObject) -> HelmWork:
     """Decide about each release that the mistake has upgraded. This changes what ``reversal`` does to their records."""
     if states.is_after_restore:  # the records are lost work like any other
         return HelmWork()
@@ -71,7 +71,7 @@ def revert_releases(reversal: Reversal, states: States, read: selection.ReadObje
 
 
 class _ReleaseReverter:
-    def __init__(self, reversal: Reversal, states: States, read: selection.ReadObject) -> None:
+    def __init__(self, reversal: Reversal, states: States, read: ReadObject) -> None:
         self._reversal = reversal
         self._states = states
         self._read = read

@@ -2,13 +2,18 @@
 
 import hashlib
 import json
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from runbook.snapshots.etcd_files.objects import cleaning
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED, field_at
-from runbook.snapshots.etcd_files.objects.decoding import Json
+from runbook.snapshots.etcd_files.objects.decoding import Decoded, Json
+from runbook.snapshots.etcd_files.objects.index import Index
 
+ReadObject = Callable[[Index, bytes], Decoded]
+"""Returns the object of a live key. Raises Refused."""
+CLUSTER_IPS = (("spec", "clusterIP"), ("spec", "clusterIPs"))
 NAMESPACE = "Namespace"
 DEFINITION = "CustomResourceDefinition.apiextensions.k8s.io"
 VOLUME = "PersistentVolume"
@@ -232,3 +237,20 @@ def _without_empty(value: Any) -> Any:
         stripped = {name: _without_empty(inner) for name, inner in value.items()}
         return {name: inner for name, inner in stripped.items() if inner not in (None, "", {}, [])}
     return value
+
+
+def clean(kind: str, body: Json) -> None:
+    """Strip what the cluster assigns. A creation can try the old address, and keep kubectl's annotation."""
+    cleaning.strip(
+        body,
+        [
+            path
+            for path in cleaning.find_assigned_fields(kind, body)
+            if path not in (*CLUSTER_IPS, cleaning.LAST_APPLIED)
+        ],
+    )
+    if kind == "statefulsets":
+        for claim in (
+            field_at(body, ("spec", "volumeClaimTemplates")) or ()
+        ):  # the API shows these two, but stores neither
+            cleaning.strip(claim, [("apiVersion",), ("kind",)])

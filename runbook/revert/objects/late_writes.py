@@ -6,6 +6,7 @@ from typing import NamedTuple
 from runbook.base.errors import Refused
 from runbook.revert.objects import selection
 from runbook.revert.objects.history import DeletionHistory
+from runbook.revert.objects.item import ReadObject
 from runbook.snapshots.etcd_files.format.object_names import kind_of
 from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.etcd_files.objects.index import Index
@@ -38,9 +39,7 @@ class LaterIndex(Index):
         return super().read_stored(key, place or self.place(key))
 
 
-def find(
-    chosen: selection.Selection, index: Index, read: selection.ReadObject, history: DeletionHistory
-) -> list[LateWrite]:
+def find(chosen: selection.Selection, index: Index, read: ReadObject, history: DeletionHistory) -> list[LateWrite]:
     """Return the late writes to the chosen objects, and to their new content and dependents, the oldest first."""
     keys = (key for key in history.written_keys() if kind_of(key) not in (*SHORT_LIVED_KINDS, "other"))
     unspared = (key for key in keys if key not in chosen.spared)

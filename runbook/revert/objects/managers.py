@@ -13,29 +13,16 @@ from runbook.revert.objects import work
 from runbook.revert.objects.cluster_objects import ClusterObjects, LiveObject
 from runbook.revert.objects.field_sets import Member, format_members, list_members
 from runbook.revert.objects.item import ParcelItem
+from runbook.revert.objects.marks import REVERT_MARK, RUNBOOK_MANAGER, is_pending, managers_of
 from runbook.revert.objects.parcel import compact_json
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
-RUNBOOK_MANAGER = "runbook"
 _RUN_MANAGERS = ((RUNBOOK_MANAGER, "Update"), ("kubectl", "Update"))
 """`kubectl apply set-last-applied` takes no name."""
-REVERT_MARK: Json = {"f:reverting": {}}
-"""No object has this field. runbook manages it from an update until the step for the managers has run."""
 _LAST_APPLIED = tuple(f"f:{name}" for name in LAST_APPLIED)
 _RARE_BELOW = 10
 """Below so many objects of one shape, the start of kubectl costs more than reading them."""
-
-
-def managers_of(body: Json) -> list[Json]:
-    """Return an object's managers. Without their times, objects of one shape share one call of kubectl."""
-    entries = body["metadata"].get("managedFields") or ()
-    return [{name: value for name, value in entry.items() if name != "time"} for entry in entries]
-
-
-def is_pending(body: Json) -> bool:
-    """Return True if runbook manages fields of an object."""
-    return any(entry.get("manager") == RUNBOOK_MANAGER for entry in managers_of(body))
 
 
 def is_edited_by_others(live: LiveObject) -> bool:

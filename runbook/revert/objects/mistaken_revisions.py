@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from functools import cached_property
 
 from runbook.revert.objects import selection
-from runbook.revert.objects.item import template_digest
+from runbook.revert.objects.item import ReadObject, template_digest
 from runbook.revert.objects.reversal import States
 from runbook.snapshots.etcd_files.format.object_names import parts_of
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
@@ -16,7 +16,7 @@ _PREFIX = b"/registry/controllerrevisions/"
 class MistakenRevisions:
     """Finds them for any number of StatefulSets, with one pass over the keys."""
 
-    def __init__(self, states: States, read: selection.ReadObject) -> None:
+    def __init__(self, states: States, read: ReadObject) -> None:
         self._states = states
         self._read = read
 

@@ -6,10 +6,11 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from runbook.base.errors import Refused
 from runbook.base.text import list_briefly
-from runbook.revert.objects import helm, managers, roles, rollouts, selection
+from runbook.revert.objects import helm, marks, roles, rollouts, selection
 from runbook.revert.objects.deletion import Deletion, DeletionMetadata
 from runbook.revert.objects.item import (
     CLAIM,
+    CLUSTER_IPS,
     DEFINITION,
     POD,
     SERVICE,
@@ -18,8 +19,10 @@ from runbook.revert.objects.item import (
     VOLUME,
     ObjectId,
     ParcelItem,
+    ReadObject,
     addresses_of,
     annotations_digest,
+    clean,
     controller_of,
     count_available,
     count_outdated,
@@ -38,7 +41,6 @@ from runbook.snapshots.etcd_files.objects.index import Index, label
 from runbook.snapshots.etcd_files.objects.order import Wave, wave_of
 
 _LABELS = ("metadata", "labels")
-_IPS = (("spec", "clusterIP"), ("spec", "clusterIPs"))
 _MADE_ANEW = (controlled.CONTROLLED, roles.OPERATED, roles.EPHEMERAL)
 _BRIEF = (controlled.TRANSIENT, "copied-annotation")
 _NOTES = {
@@ -81,7 +83,7 @@ class ParcelBuilder:
 
     def __init__(
         self,
-        read: selection.ReadObject,
+        read: ReadObject,
         keys: Sequence[EncryptionKey] = (),
         *,
         partial: bool,
@@ -237,7 +239,7 @@ class ParcelBuilder:
             item.over_limit = True
         elif key in pods.limit_conflicts:
             item.wave = Wave.CLAIM_LIMITS
-        if (entries := managers.managers_of(body)) and not part:
+        if (entries := marks.managers_of(body)) and not part:
             item.managers = self.packer.add_managers(entries)
         inherits_labels = kind == "jobs" and field_at(body, _LABELS) == field_at(body, ("spec", "template", *_LABELS))
         clean(kind, body)
@@ -305,18 +307,6 @@ def _note_rollout(item: ParcelItem, body: Json, pods: rollouts.Rollouts) -> None
         item.wave = Wave.LATER_LIMITS
 
 
-def clean(kind: str, body: Json) -> None:
-    """Strip what the cluster assigns. A creation can try the old address, and keep kubectl's annotation."""
-    cleaning.strip(
-        body, [path for path in cleaning.find_assigned_fields(kind, body) if path not in (*_IPS, cleaning.LAST_APPLIED)]
-    )
-    if kind == "statefulsets":
-        for claim in (
-            field_at(body, ("spec", "volumeClaimTemplates")) or ()
-        ):  # the API shows these two, but stores neither
-            cleaning.strip(claim, [("apiVersion",), ("kind",)])
-
-
 def _forms(item: ParcelItem, body: Json) -> Iterator[tuple[ObjectForm, Json]]:
     yield ObjectForm.EXACT, body
     if item.volume:
@@ -326,9 +316,9 @@ def _forms(item: ParcelItem, body: Json) -> Iterator[tuple[ObjectForm, Json]]:
         any_ports = _without(body, ("spec", "healthCheckNodePort"))
         for port in any_ports["spec"].get("ports", ()):
             port.pop("nodePort", None)
-        yield ObjectForm.NEW_IP, _without(body, *_IPS)
+        yield ObjectForm.NEW_IP, _without(body, *CLUSTER_IPS)
         yield ObjectForm.NEW_PORTS, any_ports
-        yield ObjectForm.NEW_BOTH, _without(any_ports, *_IPS)
+        yield ObjectForm.NEW_BOTH, _without(any_ports, *CLUSTER_IPS)
 
 
 def _without(body: Json, *paths: cleaning.FieldPath) -> Json:

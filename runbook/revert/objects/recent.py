@@ -8,10 +8,10 @@ from collections.abc import Sequence
 
 from runbook.base.errors import Refused
 from runbook.plan.object_name import parse_object
-from runbook.revert.objects import deletion, selection
+from runbook.revert.objects import deletion
 from runbook.revert.objects.deletion import Deletion, DeletionMetadata
 from runbook.revert.objects.history import DeletionHistory
-from runbook.revert.objects.item import controller_of, digests
+from runbook.revert.objects.item import ReadObject, controller_of, digests
 from runbook.revert.objects.late_writes import LaterIndex
 from runbook.snapshots.etcd_files.format.object_names import kind_of, namespace_of
 from runbook.snapshots.etcd_files.objects import controlled
@@ -30,9 +30,7 @@ def namespace_in(entry: str) -> str:
     return name.name if name.built_in_kind == "namespaces" else ""
 
 
-def capture(
-    namespace: str, chosen: Sequence[Deletion], history: DeletionHistory, read: selection.ReadObject
-) -> Deletion | None:
+def capture(namespace: str, chosen: Sequence[Deletion], history: DeletionHistory, read: ReadObject) -> Deletion | None:
     """Return the namespace's deletions; None if the ``chosen`` ones have them all. Raises Refused.
 
     Each object is as it was before its own newest deletion. What a controller has deleted in its daily work is left
@@ -69,7 +67,7 @@ def capture(
     return recent
 
 
-def _read_body(index: Index, key: bytes, read: selection.ReadObject) -> Json:
+def _read_body(index: Index, key: bytes, read: ReadObject) -> Json:
     with contextlib.suppress(Refused):
         return read(index, key).body
     return {"metadata": {}}
@@ -87,9 +85,7 @@ def _is_routine(key: bytes, body: Json, index: Index) -> bool:
     return controlled.why_left_out(key, body, index) in (controlled.CONTROLLED, controlled.FINISHED)
 
 
-def _exists_again(
-    key: bytes, body: Json, before: LaterIndex, history: DeletionHistory, read: selection.ReadObject
-) -> bool:
+def _exists_again(key: bytes, body: Json, before: LaterIndex, history: DeletionHistory, read: ReadObject) -> bool:
     revision = next(history.last_write_revisions(key, before.revision), 0)
     if not (revision and body["metadata"]):
         return False

@@ -14,7 +14,7 @@ from runbook.plan.object_name import ObjectName
 from runbook.plan.repairs import ALL_OBJECTS
 from runbook.revert.objects import authorship, content, erasure, roles, selection
 from runbook.revert.objects.content import Circumstances, KeptField
-from runbook.revert.objects.item import CRON_JOB, controller_of, kind_with_group
+from runbook.revert.objects.item import CRON_JOB, ReadObject, controller_of, kind_with_group
 from runbook.revert.objects.lost_work import Lineage
 from runbook.revert.objects.merging import Path
 from runbook.snapshots.comparison.changes import compare
@@ -134,7 +134,7 @@ def is_kept_by_cluster(key: bytes) -> bool:
 class ReversalFinder:
     """Compares the states. ``partial``: an object that cannot be read is left out, and not refused."""
 
-    def __init__(self, states: States, read: selection.ReadObject, *, partial: bool) -> None:
+    def __init__(self, states: States, read: ReadObject, *, partial: bool) -> None:
         self._states = states
         self._read = read
         self._partial = partial

@@ -5,13 +5,13 @@ from collections.abc import Iterator, Sequence
 from runbook.base.text import list_briefly, listed
 from runbook.hosts.programs import add_ons
 from runbook.plan import note_ids
-from runbook.revert.objects import content, erasure, managers, selection, workloads
+from runbook.revert.objects import content, erasure, marks, workloads
 from runbook.revert.objects.cluster_objects import Resource
 from runbook.revert.objects.deletion import capture
 from runbook.revert.objects.deletion_advice import describe_new_objects
 from runbook.revert.objects.helm import release_of_record
 from runbook.revert.objects.helm_revert import revert_releases
-from runbook.revert.objects.item import CONFLICT, UPDATE, ParcelItem, digests, id_of
+from runbook.revert.objects.item import CONFLICT, UPDATE, ParcelItem, ReadObject, digests, id_of
 from runbook.revert.objects.kept_fields import describe_kept_fields
 from runbook.revert.objects.merging import format_path
 from runbook.revert.objects.mistaken_revisions import MistakenRevisions
@@ -30,7 +30,7 @@ from runbook.snapshots.etcd_files.objects.order import wave_of
 
 
 def build_parcel(
-    reversal: Reversal, states: States, read: selection.ReadObject, keys: Sequence[EncryptionKey], *, partial: bool
+    reversal: Reversal, states: States, read: ReadObject, keys: Sequence[EncryptionKey], *, partial: bool
 ) -> bytes:
     """Return the parcel. The deleted objects are packed as for an undelete. Raises Refused."""
     builder = ParcelBuilder(read, keys, partial=partial, change_volume=erasure.retain_volume)
@@ -60,9 +60,7 @@ def build_parcel(
     return builder.build()
 
 
-def _pack_deleted(
-    builder: ParcelBuilder, reversal: Reversal, states: States, read: selection.ReadObject
-) -> list[bytes]:
+def _pack_deleted(builder: ParcelBuilder, reversal: Reversal, states: States, read: ReadObject) -> list[bytes]:
     """Add the deleted objects with all that belongs to them, and return the keys of those that the run creates."""
     if not reversal.deleted:
         return []
@@ -89,9 +87,9 @@ def _pack_update(packer: Packer, key: bytes, versions: Versions, successor: str)
     workloads.note_update(item, before=wanted, request=request, now=now)
     item.digests = digests({"metadata": wanted["metadata"], "apiVersion": wanted["apiVersion"], "kind": wanted["kind"]})
     item.owners = wanted["metadata"].get("ownerReferences") or []
-    if managers.is_pending(request):
-        item.managers = packer.add_managers(managers.managers_of(wanted))
-        item.replaced_managers = packer.add_managers(managers.managers_of(now))
+    if marks.is_pending(request):
+        item.managers = packer.add_managers(marks.managers_of(wanted))
+        item.replaced_managers = packer.add_managers(marks.managers_of(now))
     packer.add_update(item, (request, _path_of(key, request)), (now, _path_of(key, now)), successor)
     return item
 
@@ -122,7 +120,7 @@ def _summarize(updated: Sequence[bytes], created: Sequence[bytes]) -> Json:
     return summary
 
 
-def _find_notes(reversal: Reversal, states: States, read: selection.ReadObject) -> Iterator[ParcelNote]:
+def _find_notes(reversal: Reversal, states: States, read: ReadObject) -> Iterator[ParcelNote]:
     if names := [label(key) for key in reversal.already_back]:
         yield ParcelNote("already-back", f"these have their earlier content already: {list_briefly(names)}", "", names)
     if names := [label(key) for key in reversal.older]:

@@ -10,13 +10,12 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from runbook.base.errors import Refused
 from runbook.plan.object_name import ObjectName
 from runbook.revert.objects.history import DeletionHistory
+from runbook.revert.objects.item import ReadObject
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of, parts_of
-from runbook.snapshots.etcd_files.objects.decoding import Decoded, Json
+from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.etcd_files.objects.index import Index, label
 from runbook.snapshots.etcd_files.objects.order import DEFINITIONS
 
-ReadObject = Callable[[Index, bytes], Decoded]
-"""Returns the object of a live key. Raises Refused."""
 _UID = re.compile(rb"-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 """Without its first part: a search is much faster if it begins with a fixed byte."""
 _CONTAINERS = ("namespaces", DEFINITIONS)

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from runbook.base.text import list_briefly
 from runbook.plan.step import Target
-from runbook.revert.objects import cluster_objects, managers
+from runbook.revert.objects import cluster_objects, marks
 from runbook.revert.objects.cluster_objects import ClusterObjects
 from runbook.revert.objects.item import (
     POD,
@@ -14,11 +14,11 @@ from runbook.revert.objects.item import (
     ParcelItem,
     addresses_of,
     annotations_digest,
+    clean,
     controller_of,
     digests,
     id_of,
 )
-from runbook.revert.objects.packing import clean
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
 
@@ -89,7 +89,7 @@ def _compare_object(
 ) -> None:
     """Add one object to the comparison. This strips its ``body``."""
     name = str(item.id)
-    if is_created and item.managers and managers.is_pending(body):
+    if is_created and item.managers and marks.is_pending(body):
         comparison.unmanaged.append(name)
     owners = {(owner["kind"], owner["name"]) for owner in body["metadata"].get("ownerReferences") or ()}
     is_detached = not is_created and any((owner["kind"], owner["name"]) not in owners for owner in item.owners)

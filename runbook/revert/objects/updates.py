@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from runbook.base.text import list_briefly
 from runbook.base.untrusted import ParseError
-from runbook.revert.objects import helm, managers
+from runbook.revert.objects import helm, marks
 from runbook.revert.objects.content import Reverted, overlay_change, revert_fields
 from runbook.revert.objects.item import ObjectId, id_of, last_applied, with_last_applied
 from runbook.revert.objects.parcel import INSIDE, NEXT_PAGE, PUT_BACK, REVERT, ObjectForm, compact_json
@@ -89,7 +89,7 @@ class Update:
 
     @property
     def _is_unrecorded(self) -> bool:
-        return self._is_same_object and managers.is_pending(self.live) and not self.renewal.changed
+        return self._is_same_object and marks.is_pending(self.live) and not self.renewal.changed
 
     @property
     def _is_same_object(self) -> bool:
@@ -105,7 +105,7 @@ class Update:
 
     @staticmethod
     def _lacks_annotation(body: Json) -> bool:
-        return managers.is_pending(body) and not field_at(body, LAST_APPLIED)
+        return marks.is_pending(body) and not field_at(body, LAST_APPLIED)
 
 
 def parse_updates(lines: Iterable[str]) -> list[Update]:

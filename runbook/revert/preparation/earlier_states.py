@@ -16,7 +16,7 @@ from runbook.plan.object_name import ObjectName, parse_object
 from runbook.plan.recovery_url import MEMBERS_URL, parse_recovery, with_until
 from runbook.plan.revision_list import RevisionList
 from runbook.plan.times import parse_time
-from runbook.revert.objects import cluster_objects, managers, migrations, parcel, revert_packing, selection
+from runbook.revert.objects import cluster_objects, marks, migrations, parcel, revert_packing, selection
 from runbook.revert.objects.change_states import describe_unattributed_changes, read_change
 from runbook.revert.objects.deletion_advice import describe_new_objects
 from runbook.revert.objects.history import DeletionHistory
@@ -352,7 +352,7 @@ def _was_created_again(key: bytes, history: DeletionHistory, expected: Index, re
     may_be_revoked = grants_access(key) and history.is_removed_on_its_own(key, end_of_mistake)
     for value in history.list_creations_after(key, end_of_mistake, exists=key in expected.live):
         with contextlib.suppress(Refused):
-            if not may_be_revoked and managers.is_pending(decode(value).body):
+            if not may_be_revoked and marks.is_pending(decode(value).body):
                 continue
         return True
     return False

@@ -11,7 +11,7 @@ from runbook.plan.plan import Plan
 from runbook.plan.repairs import Revert, Undelete
 from runbook.revert.objects import deletion, migrations, parcel, selection
 from runbook.revert.objects.deletion import Deletion, DeletionMetadata
-from runbook.revert.objects.item import CONFLICT
+from runbook.revert.objects.item import CONFLICT, ReadObject
 from runbook.revert.objects.kept_copy import REVERT_SUFFIX, KeptCopy
 from runbook.revert.objects.reversal import Reversal, States
 from runbook.revert.objects.revert_copy import EXPECTED, UNWANTED, WANTED, RevertCopy
@@ -23,7 +23,7 @@ from runbook.snapshots.etcd_files.objects.index import Index
 class RecordingReader:
     """Notes the keys that are read, because a saved copy needs them all."""
 
-    def __init__(self, read: selection.ReadObject) -> None:
+    def __init__(self, read: ReadObject) -> None:
         self._read = read
         self.keys: set[bytes] = set()
 
@@ -34,7 +34,7 @@ class RecordingReader:
 
 
 def build_copy(
-    packed: bytes, reversal: Reversal, states: States, read: selection.ReadObject, needed: Collection[bytes]
+    packed: bytes, reversal: Reversal, states: States, read: ReadObject, needed: Collection[bytes]
 ) -> RevertCopy:
     """Return the copy of a selection. ``needed`` are the further keys that were read for its parcel."""
     keys = {*reversal.judged, *reversal.unwanted} - set(reversal.older)
@@ -54,7 +54,7 @@ def build_copy(
     )
 
 
-def _save_state(index: Index, keys: Collection[bytes], read: selection.ReadObject) -> Deletion:
+def _save_state(index: Index, keys: Collection[bytes], read: ReadObject) -> Deletion:
     state = Deletion(DeletionMetadata([], index.revision))
     for key in sorted(keys):
         if key in index.live:
