@@ -568,7 +568,7 @@ class Plan:
 
     @property
     def deleted_objects(self) -> bytes:
-        """The objects of an undelete, once they are secured; see ``runbook.revert.objects.parcel``."""
+        """The objects of an undelete, once they are secured; see ``runbook.revert.parcel.parcel``."""
         return b""
 
     @property

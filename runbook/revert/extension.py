@@ -17,7 +17,7 @@ from runbook.plan.repair import Repair
 from runbook.plan.step import RunInputs
 from runbook.plan.transport import Hosts
 from runbook.revert import sequence, steps
-from runbook.revert.objects import parcel
+from runbook.revert.parcel import parcel
 lazy from runbook.operate.view.preview.repair import describe_nothing_to_undelete
 
 # `status` and `report` need only the procedure.

@@ -17,10 +17,11 @@ from runbook.plan.reason import NOT_DONE, Reason
 from runbook.plan.repairs import Revert
 from runbook.plan.step import Action, Command, Effect, Phase, Probe, Result, Step, Target, Upload, probe
 from runbook.repair.steps.base import RepairGroup, RepairStep
-from runbook.revert.objects import cluster_objects, managers, parcel, undoing, updates, volumes, work, workloads
-from runbook.revert.objects.cluster_objects import ClusterObjects
-from runbook.revert.objects.scopes import Purpose
-from runbook.revert.objects.updates import Update
+from runbook.revert.apply import cluster_objects, managers, undoing, updates, volumes, work, workloads
+from runbook.revert.apply.cluster_objects import ClusterObjects
+from runbook.revert.apply.updates import Update
+from runbook.revert.parcel import parcel
+from runbook.revert.parcel.scopes import Purpose
 
 ChangeFinder = Callable[[ClusterObjects], Iterator[work.ScriptChange]]
 

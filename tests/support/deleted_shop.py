@@ -5,10 +5,11 @@ import json
 import tempfile
 import uuid
 
-from runbook.revert.objects import cluster_objects, parcel
-from runbook.revert.objects.deletion import capture
-from runbook.revert.objects.item import id_of
-from runbook.revert.objects.packing import ParcelBuilder
+from runbook.revert.apply import cluster_objects
+from runbook.revert.deletions.deletion import capture
+from runbook.revert.deletions.packing import ParcelBuilder
+from runbook.revert.parcel import parcel
+from runbook.revert.parcel.item import id_of
 from runbook.snapshots.comparison.changes import Changes
 from runbook.snapshots.comparison.summary import summarize
 from runbook.snapshots.etcd_files.objects.index import Index, WantedKeys

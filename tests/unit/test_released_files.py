@@ -45,8 +45,8 @@ from runbook.plan import repairs
 from runbook.plan.file import load as planfile
 from runbook.plan.host_lock import parse_lock_line
 from runbook.plan.retention import RetentionCounts
-from runbook.revert.objects import parcel
-from runbook.revert.objects.kept_copy import KeptCopy
+from runbook.revert.parcel import parcel
+from runbook.revert.saved.kept_copy import KeptCopy
 from runbook.snapshots.stores import bundles, catalogue, fork_records
 from runbook.snapshots.stores.copying import boot_key, spare_keys
 from runbook.snapshots.stores.files import LocalStore

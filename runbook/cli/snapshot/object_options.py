@@ -27,8 +27,8 @@ from runbook.plan.file.sources import route_through_store
 from runbook.plan.object_name import parse_objects
 from runbook.plan.plan import RestorePlan, StoreLocation
 from runbook.plan.recovery_url import FRESHEST, needs_log, with_absolute_times
-from runbook.revert.objects.kept_copy import KeptCopy
 from runbook.revert.preparation import deleted_objects
+from runbook.revert.saved.kept_copy import KeptCopy
 from runbook.snapshots.etcd_files.objects.encryption import EncryptionKey, load_keys
 from runbook.snapshots.etcd_files.objects.index import Index, WantedKeys
 from runbook.snapshots.etcd_files.objects.lookup import resolve_names

@@ -8,8 +8,8 @@ from runbook.plan.deployment_tools import find_tool
 from runbook.plan.revision_list import RevisionList
 from runbook.revert.changes.change import CREATED, DELETED, Change
 from runbook.revert.changes.grouping import group_changes
-from runbook.revert.objects.marks import RUNBOOK_MANAGER
-from runbook.revert.objects.reversal import is_kept_by_cluster
+from runbook.revert.merge.marks import RUNBOOK_MANAGER
+from runbook.revert.mistakes.reversal import is_kept_by_cluster
 from runbook.snapshots.etcd_files.objects.index import label
 from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS, ChangeLog
 from runbook.snapshots.members.recovery.moment import rfc3339

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from runbook.plan.deployment_tools import HELM, KUBERNETES_MANAGERS, find_tool
 from runbook.revert.changes.metadata import FieldManager, Metadata, is_same_content, parse_metadata
-from runbook.revert.objects.marks import RUNBOOK_MANAGER
+from runbook.revert.merge.marks import RUNBOOK_MANAGER
 from runbook.snapshots.etcd_files.format.object_names import kind_of, parts_of
 from runbook.snapshots.etcd_files.objects.controlled import is_made_by
 from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent

@@ -14,7 +14,7 @@ from runbook.plan.deployment_tools import HELM, find_tool
 from runbook.revert.changes.change import Change
 from runbook.revert.changes.evidence import Evidence, Origin, ReadValue, Witness
 from runbook.revert.changes.releases import Releases, parse_record
-from runbook.revert.objects.marks import RUNBOOK_MANAGER
+from runbook.revert.merge.marks import RUNBOOK_MANAGER
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of
 from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS
 from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent

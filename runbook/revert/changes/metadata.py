@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from runbook.revert.objects.field_sets import Member, list_members
+from runbook.revert.merge.field_sets import Member, list_members
 from runbook.snapshots.etcd_files.format.protobuf import fields
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.decoding import PROTOBUF, Json

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from runbook.plan.deployment_tools import HELM, find_tool
 from runbook.revert.changes.change import Change
 from runbook.revert.changes.evidence import INSTANCE_LABEL, Evidence
-from runbook.revert.objects.helm import parse_record_key
+from runbook.revert.parcel.helm import parse_record_key
 from runbook.snapshots.etcd_files.format.object_names import namespace_of
 from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS
 from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent

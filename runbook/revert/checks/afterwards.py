@@ -15,12 +15,13 @@ from runbook.plan.finding import NOT_BACK, TASK, Finding
 from runbook.plan.plan import Plan
 from runbook.plan.step import Command, RunInputs, Target
 from runbook.plan.transport import Hosts
+from runbook.revert.apply import cluster_objects, source_comparison, volumes, webhooks, workloads
+from runbook.revert.apply.cluster_objects import ClusterObjects, LiveObject
+from runbook.revert.apply.deletion_advice import READ_THE_OLD_OBJECT, format_deletion
 from runbook.revert.checks.beforehand import ADVICE_BY_VOLUME_FATE, MAX_JOURNALLED_NAMES
-from runbook.revert.objects import cluster_objects, roles, source_comparison, volumes, webhooks, workloads
-from runbook.revert.objects.cluster_objects import ClusterObjects, LiveObject
-from runbook.revert.objects.deletion_advice import READ_THE_OLD_OBJECT, format_deletion
-from runbook.revert.objects.item import ParcelItem, count_outdated
-from runbook.revert.objects.scopes import Purpose
+from runbook.revert.parcel import roles
+from runbook.revert.parcel.item import ParcelItem, count_outdated
+from runbook.revert.parcel.scopes import Purpose
 
 CHECK_AND_RESUME = "check the API server, then type `runbook resume`"
 _NOT_MADE = {

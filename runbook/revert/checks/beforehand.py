@@ -18,10 +18,12 @@ from runbook.plan.finding import TASK, Finding, Rank
 from runbook.plan.plan import Plan
 from runbook.plan.step import Command, Result, RunInputs, Target
 from runbook.plan.transport import Hosts
-from runbook.revert.objects import cluster_objects, parcel, source_comparison, volumes, webhooks, work
-from runbook.revert.objects.cluster_objects import ClusterObjects
-from runbook.revert.objects.deletion_advice import READ_THE_OLD_OBJECT
-from runbook.revert.objects.item import (
+from runbook.revert.apply import cluster_objects, source_comparison, volumes, webhooks, work
+from runbook.revert.apply.cluster_objects import ClusterObjects
+from runbook.revert.apply.deletion_advice import READ_THE_OLD_OBJECT
+from runbook.revert.apply.volumes import VolumeFate
+from runbook.revert.parcel import parcel
+from runbook.revert.parcel.item import (
     JOB,
     NAMESPACE,
     POD,
@@ -31,8 +33,7 @@ from runbook.revert.objects.item import (
     ParcelItem,
     addresses_of,
 )
-from runbook.revert.objects.scopes import WEBHOOKS
-from runbook.revert.objects.volumes import VolumeFate
+from runbook.revert.parcel.scopes import WEBHOOKS
 from runbook.snapshots.etcd_files.objects.order import Wave
 
 ADVICE_BY_VOLUME_FATE = {

@@ -14,25 +14,18 @@ from runbook.plan.finding import PARTIAL_PASSES, TASK, Finding, Rank
 from runbook.plan.plan import Plan
 from runbook.plan.step import Command, RunInputs, Target
 from runbook.plan.transport import Hosts
+from runbook.revert.apply import cluster_objects, rehearsal, source_comparison, updates, work, workloads
+from runbook.revert.apply.cluster_objects import ClusterObjects
+from runbook.revert.apply.deletion_advice import advise_on_refused
+from runbook.revert.apply.rehearsal import Rehearsal
 from runbook.revert.checks.afterwards import CHECK_AND_RESUME, with_names
 from runbook.revert.checks.beforehand import LIVE_OBJECTS, MAX_JOURNALLED_NAMES, NOTHING_TO_UNDELETE
-from runbook.revert.objects import (
-    cluster_objects,
-    marks,
-    parcel,
-    rehearsal,
-    source_comparison,
-    updates,
-    work,
-    workloads,
-)
-from runbook.revert.objects.cluster_objects import ClusterObjects
-from runbook.revert.objects.content import content_digest
-from runbook.revert.objects.deletion_advice import advise_on_refused
-from runbook.revert.objects.item import CONFLICT, ObjectId, ParcelItem, id_of
-from runbook.revert.objects.merging import format_path
-from runbook.revert.objects.rehearsal import Rehearsal
-from runbook.revert.objects.scopes import Purpose
+from runbook.revert.merge import marks
+from runbook.revert.merge.content import content_digest
+from runbook.revert.merge.merging import format_path
+from runbook.revert.parcel import parcel
+from runbook.revert.parcel.item import CONFLICT, ObjectId, ParcelItem, id_of
+from runbook.revert.parcel.scopes import Purpose
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
 _MAX_NAMES = 2000

@@ -23,7 +23,7 @@ from runbook.plan.recovery_url import BEFORE_DELETE, with_until
 from runbook.plan.repairs import Undelete
 from runbook.plan.snapshot_url import LATEST
 from runbook.plan.times import parse_time
-from runbook.revert.objects import cluster_objects
+from runbook.revert.apply import cluster_objects
 from runbook.revert.preparation.deleted_objects import open_sources
 from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.snapshots.members.recovery.rebuild import refusing_damage

@@ -16,11 +16,11 @@ from runbook.plan.plan import Plan
 from runbook.plan.run_status import RunStatus
 from runbook.plan.step import RunInputs
 from runbook.plan.transport import Hosts
+from runbook.revert.apply import cluster_objects, source_comparison, volumes
 from runbook.revert.checks.afterwards import Undeleted
 from runbook.revert.checks.beforehand import EXISTING
-from runbook.revert.objects import cluster_objects, source_comparison, volumes
-from runbook.revert.objects.kept_copy import RECENT_SUFFIX, KeptCopy
-from runbook.revert.objects.scopes import Purpose
+from runbook.revert.parcel.scopes import Purpose
+from runbook.revert.saved.kept_copy import RECENT_SUFFIX, KeptCopy
 
 
 def copies_by_entry(findings: Iterable[Finding]) -> dict[str, KeptCopy]:

@@ -24,12 +24,12 @@ from runbook.plan.sequels import ask_one
 from runbook.plan.states import FINISHED
 from runbook.plan.step import Command, Effect, Result, RunInputs, Target
 from runbook.plan.transport import READ_ONLY_CLAIM, Hosts
-from runbook.revert.objects import cluster_objects
-from runbook.revert.objects.kept_copy import KeptCopy
-from runbook.revert.objects.reading import ObjectReader
+from runbook.revert.apply import cluster_objects
+from runbook.revert.deletions.reading import ObjectReader
 from runbook.revert.preparation.deletion_choice import DeletionChooser
 from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.revert.preparation.earlier_states import RevertReader
+from runbook.revert.saved.kept_copy import KeptCopy
 from runbook.snapshots.etcd_files.objects.encryption import EncryptionKey, load_keys
 from runbook.snapshots.etcd_files.objects.index import Index
 from runbook.snapshots.members.recovery.early_copy import COMPACTION_REFUSALS

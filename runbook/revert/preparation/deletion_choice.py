@@ -16,15 +16,18 @@ from runbook.plan import note_ids
 from runbook.plan.object_name import parse_object
 from runbook.plan.repairs import Undelete
 from runbook.plan.step import Command
-from runbook.revert.objects import choice, cluster_objects, migrations, parcel, recent, roles, selection, volumes
-from runbook.revert.objects.choice import DeletionCandidate
-from runbook.revert.objects.deletion import Deletion
-from runbook.revert.objects.item import POD, ParcelItem, controller_of, digest, id_of
-from runbook.revert.objects.kept_copy import KeptCopy
-from runbook.revert.objects.packing import ParcelBuilder
-from runbook.revert.objects.parcel import ParcelNote
+from runbook.revert.apply import cluster_objects, volumes
+from runbook.revert.deletions import recent, selection
+from runbook.revert.deletions.deletion import Deletion
+from runbook.revert.deletions.packing import ParcelBuilder
+from runbook.revert.parcel import parcel, roles
+from runbook.revert.parcel.item import POD, ParcelItem, controller_of, digest, id_of
+from runbook.revert.parcel.parcel import ParcelNote
 from runbook.revert.preparation.deletion_sources import OWN_HISTORY, DeletionSources
 from runbook.revert.preparation.recent_deletions import RecentDeletions
+from runbook.revert.saved import choice, migrations
+from runbook.revert.saved.choice import DeletionCandidate
+from runbook.revert.saved.kept_copy import KeptCopy
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.index import WantedKeys, label
 from runbook.snapshots.etcd_files.objects.lookup import resolve_names

@@ -24,11 +24,12 @@ from runbook.plan.recovery_url import BEFORE_DELETE, MEMBERS_URL
 from runbook.plan.repairs import Undelete
 from runbook.plan.snapshot_url import LATEST
 from runbook.plan.step import RunInputs, Target
-from runbook.revert.objects import cluster_objects, recent, selection
-from runbook.revert.objects.deletion import Deletion, capture
-from runbook.revert.objects.history import DeletionHistory
-from runbook.revert.objects.parcel import ParcelNote
-from runbook.revert.objects.reading import ObjectReader
+from runbook.revert.apply import cluster_objects
+from runbook.revert.deletions import recent, selection
+from runbook.revert.deletions.deletion import Deletion, capture
+from runbook.revert.deletions.history import DeletionHistory
+from runbook.revert.deletions.reading import ObjectReader
+from runbook.revert.parcel.parcel import ParcelNote
 from runbook.snapshots.etcd_files.format.bolt import Database, NotBolt
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json

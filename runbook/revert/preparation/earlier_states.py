@@ -16,18 +16,23 @@ from runbook.plan.object_name import ObjectName, parse_object
 from runbook.plan.recovery_url import MEMBERS_URL, parse_recovery, with_until
 from runbook.plan.revision_list import RevisionList
 from runbook.plan.times import parse_time
-from runbook.revert.objects import cluster_objects, marks, migrations, parcel, revert_packing, selection
-from runbook.revert.objects.change_states import describe_unattributed_changes, read_change
-from runbook.revert.objects.deletion_advice import describe_new_objects
-from runbook.revert.objects.history import DeletionHistory
-from runbook.revert.objects.item import id_of
-from runbook.revert.objects.kept_copy import KeptCopy
-from runbook.revert.objects.lost_work import find_lineage
-from runbook.revert.objects.parcel import ParcelNote
-from runbook.revert.objects.reversal import Reversal, ReversalFinder, States
-from runbook.revert.objects.revert_copy import EXPECTED, UNWANTED, WANTED, RevertCopy
+from runbook.revert.apply import cluster_objects
+from runbook.revert.apply.deletion_advice import describe_new_objects
+from runbook.revert.deletions import selection
+from runbook.revert.deletions.history import DeletionHistory
+from runbook.revert.merge import marks
+from runbook.revert.mistakes import revert_packing
+from runbook.revert.mistakes.change_states import describe_unattributed_changes, read_change
+from runbook.revert.mistakes.lost_work import find_lineage
+from runbook.revert.mistakes.reversal import Reversal, ReversalFinder, States
+from runbook.revert.parcel import parcel
+from runbook.revert.parcel.item import id_of
+from runbook.revert.parcel.parcel import ParcelNote
 from runbook.revert.preparation.deletion_sources import OWN_HISTORY, DeletionSources
 from runbook.revert.preparation.saved_reverts import RecordingReader, SavedReverts, build_copy
+from runbook.revert.saved import migrations
+from runbook.revert.saved.kept_copy import KeptCopy
+from runbook.revert.saved.revert_copy import EXPECTED, UNWANTED, WANTED, RevertCopy
 from runbook.snapshots.comparison.hazards import grants_access
 from runbook.snapshots.etcd_files.format.object_names import kind_of, parts_of
 from runbook.snapshots.etcd_files.objects.decoding import decode

@@ -7,12 +7,12 @@ from runbook.base.errors import NextStep, NotFound, Refused
 from runbook.base.text import list_briefly, printable, utc
 from runbook.plan import command_lines
 from runbook.plan.repairs import Undelete
-from runbook.revert.objects import recent
-from runbook.revert.objects.choice import DeletionCandidate
-from runbook.revert.objects.deletion import Deletion
-from runbook.revert.objects.kept_copy import RECENT_SUFFIX, KeptCopy
-from runbook.revert.objects.parcel import ParcelNote
+from runbook.revert.deletions import recent
+from runbook.revert.deletions.deletion import Deletion
+from runbook.revert.parcel.parcel import ParcelNote
 from runbook.revert.preparation.deletion_sources import DeletionSources
+from runbook.revert.saved.choice import DeletionCandidate
+from runbook.revert.saved.kept_copy import RECENT_SUFFIX, KeptCopy
 from runbook.snapshots.etcd_files.format.object_names import parts_of
 from runbook.snapshots.etcd_files.objects.index import label
 

@@ -9,7 +9,7 @@ from runbook.operate.forks.replaced_data import ReplacedData, find_replaced_data
 from runbook.plan.generation import FIRST_GENERATION
 from runbook.plan.plan import Plan, RestorePlan, Snapshot
 from runbook.plan.recovery_url import MEMBERS_URL, with_until
-from runbook.revert.objects import cluster_objects
+from runbook.revert.apply import cluster_objects
 from runbook.revert.preparation.backup_search import place_of_plan
 
 

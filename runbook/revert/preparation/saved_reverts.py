@@ -9,12 +9,14 @@ from runbook.base.state_directory import DELETIONS_DAYS
 from runbook.plan.object_name import parse_object
 from runbook.plan.plan import Plan
 from runbook.plan.repairs import Revert, Undelete
-from runbook.revert.objects import deletion, migrations, parcel, selection
-from runbook.revert.objects.deletion import Deletion, DeletionMetadata
-from runbook.revert.objects.item import CONFLICT, ReadObject
-from runbook.revert.objects.kept_copy import REVERT_SUFFIX, KeptCopy
-from runbook.revert.objects.reversal import Reversal, States
-from runbook.revert.objects.revert_copy import EXPECTED, UNWANTED, WANTED, RevertCopy
+from runbook.revert.deletions import deletion, selection
+from runbook.revert.deletions.deletion import Deletion, DeletionMetadata
+from runbook.revert.mistakes.reversal import Reversal, States
+from runbook.revert.parcel import parcel
+from runbook.revert.parcel.item import CONFLICT, ReadObject
+from runbook.revert.saved import migrations
+from runbook.revert.saved.kept_copy import REVERT_SUFFIX, KeptCopy
+from runbook.revert.saved.revert_copy import EXPECTED, UNWANTED, WANTED, RevertCopy
 from runbook.snapshots.etcd_files.format.object_names import kind_of
 from runbook.snapshots.etcd_files.objects.decoding import Decoded
 from runbook.snapshots.etcd_files.objects.index import Index

@@ -7,10 +7,11 @@ from runbook.base.layout import Screen
 from runbook.base.text import plural, visible
 from runbook.operate.view.objects import format_change
 from runbook.plan.plan import Plan
-from runbook.revert.objects import cluster_objects, parcel, updates
-from runbook.revert.objects.content import content_of
-from runbook.revert.objects.helm import is_record_name
-from runbook.revert.objects.item import UPDATE
+from runbook.revert.apply import cluster_objects, updates
+from runbook.revert.merge.content import content_of
+from runbook.revert.parcel import parcel
+from runbook.revert.parcel.helm import is_record_name
+from runbook.revert.parcel.item import UPDATE
 from runbook.snapshots.etcd_files.objects.comparison import ObjectChange, find_differences
 
 _FIRST_OBJECTS = 5

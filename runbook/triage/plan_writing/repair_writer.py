@@ -16,7 +16,7 @@ from runbook.plan.recovery_url import snapshot_part, with_absolute_times
 from runbook.plan.repair import Repair
 from runbook.plan.repairs import Revert, Undelete
 from runbook.plan.snapshot_url import is_store_reference
-from runbook.revert.objects.kept_copy import KeptCopy
+from runbook.revert.saved.kept_copy import KeptCopy
 from runbook.triage.plan_writing import plan_writer
 from runbook.triage.plan_writing.draft import Draft
 from runbook.triage.plan_writing.init import InitRequest, ask_hosts, make_plan_from

@@ -11,7 +11,7 @@ from runbook.operate.view.preview.repair import format_prompt
 from runbook.plan.step import Result, RunInputs
 from runbook.revert.checks.afterwards import UndeletedWork
 from runbook.revert.checks.beforehand import LIVE_OBJECTS, LiveObjects, Undeletable
-from runbook.revert.objects import parcel
+from runbook.revert.parcel import parcel
 from tests.support import repair_plans
 from tests.support.deleted_shop import BOOK, CLAIM, DONE, DYING, PLAN, SHOP, WEB, make_object, pack_parcel, volume
 from tests.support.golden import golden

@@ -15,9 +15,9 @@ from runbook.plan.file import load as planfile
 from runbook.plan.repairs import Undelete
 from runbook.plan.time_limit import describe_limit
 from runbook.plan.timeouts import scale_limit
+from runbook.revert.apply.cluster_objects import undelete_entries
 from runbook.revert.checks.beforehand import Undeletable
-from runbook.revert.objects.cluster_objects import undelete_entries
-from runbook.revert.objects.history import DeletionHistory
+from runbook.revert.deletions.history import DeletionHistory
 from runbook.revert.preparation import backup_search
 from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.snapshots.members.recovery.rebuild import open_database

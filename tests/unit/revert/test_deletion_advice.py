@@ -3,9 +3,9 @@
 import pytest
 
 from runbook.plan import note_ids
-from runbook.revert.objects import deletion_advice, undoing
-from runbook.revert.objects.cluster_objects import ClusterObjects, LiveObject
-from runbook.revert.objects.item import CLAIM, DEFINITION, NAMESPACE, STATEFUL_SET, VOLUME, ObjectId, ParcelItem, id_of
+from runbook.revert.apply import deletion_advice, undoing
+from runbook.revert.apply.cluster_objects import ClusterObjects, LiveObject
+from runbook.revert.parcel.item import CLAIM, DEFINITION, NAMESPACE, STATEFUL_SET, VOLUME, ObjectId, ParcelItem, id_of
 from tests.support.deleted_shop import make_object
 from tests.unit.revert.test_revert import change, find_note, make_config, mark_revision, select
 

@@ -10,11 +10,12 @@ import pytest
 from runbook.plan import note_ids
 from runbook.plan.finding import TASK
 from runbook.plan.step import Result
+from runbook.revert.apply import updates
+from runbook.revert.apply.cluster_objects import LOOK_UPDATES
 from runbook.revert.checks.afterwards import Undeleted
 from runbook.revert.checks.reverts import Reverted
-from runbook.revert.objects import parcel, updates
-from runbook.revert.objects.cluster_objects import LOOK_UPDATES
-from runbook.revert.objects.scopes import Purpose
+from runbook.revert.parcel import parcel
+from runbook.revert.parcel.scopes import Purpose
 from runbook.revert.view.reverted_fields import _format_updates
 from tests.support.deleted_shop import SHOP, make_object
 from tests.unit.revert.test_revert import OLD_DATA, build_plan, find_note, list_work, mark_revision, select

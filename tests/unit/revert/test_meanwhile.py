@@ -3,7 +3,7 @@
 import pytest
 
 from runbook.operate.view.report.aftercare import undelete_doubts
-from runbook.revert.objects.kept_copy import KeptCopy
+from runbook.revert.saved.kept_copy import KeptCopy
 from tests.support.deleted_shop import BOOK, CLAIM, SHOP, item_names, key, make_object, terminating, volume
 
 OLD = make_object("Secret", "db", owner=BOOK, data={"password": "old"})

@@ -8,10 +8,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from runbook.plan import note_ids
-from runbook.revert.objects.content import Circumstances, build_request, content_of, revert_fields
-from runbook.revert.objects.managers import hand_back_fields
-from runbook.revert.objects.merging import format_path
-from runbook.revert.objects.updates import Update, UpdateState
+from runbook.revert.apply.managers import hand_back_fields
+from runbook.revert.apply.updates import Update, UpdateState
+from runbook.revert.merge.content import Circumstances, build_request, content_of, revert_fields
+from runbook.revert.merge.merging import format_path
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 
 ENV_KEYS = {"f:spec": {"f:containers": {'k:{"name":"web"}': {"f:env": {'k:{"name":"A"}': {}}}}}}

@@ -6,7 +6,7 @@ import pytest
 
 from runbook.base.errors import NotFound
 from runbook.operate.view.report.aftercare import _undelete_tasks
-from runbook.revert.objects.kept_copy import KeptCopy
+from runbook.revert.saved.kept_copy import KeptCopy
 from tests.support.deleted_shop import SHOP, WEB, key, make_object
 
 PASSWORD = make_object("Secret", "db", data={"password": "old"})

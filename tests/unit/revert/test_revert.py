@@ -22,12 +22,13 @@ from runbook.plan.recovery_url import with_until
 from runbook.plan.run_status import RunStatus
 from runbook.plan.step import RunInputs, Upload, format_for_journal
 from runbook.revert import steps
+from runbook.revert.apply import cluster_objects, updates
+from runbook.revert.apply.updates import Update, UpdateState
 from runbook.revert.checks.reverts import Revertible
-from runbook.revert.objects import cluster_objects, parcel, updates
-from runbook.revert.objects.content import build_request, content_digest
-from runbook.revert.objects.kept_copy import KeptCopy
-from runbook.revert.objects.updates import Update, UpdateState
+from runbook.revert.merge.content import build_request, content_digest
+from runbook.revert.parcel import parcel
 from runbook.revert.preparation import deleted_objects
+from runbook.revert.saved.kept_copy import KeptCopy
 from runbook.revert.view import reverted_fields
 from runbook.snapshots.comparison.protection.choice import FORMER_SCHEDULE_TIME
 from runbook.snapshots.members.recovery import moment

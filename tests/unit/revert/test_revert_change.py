@@ -11,8 +11,9 @@ from runbook.plan.file import load as planfile
 from runbook.plan.file.problems import PlanErrors
 from runbook.plan.plan_keys import values_by_key
 from runbook.plan.repairs import Revert
-from runbook.revert.objects import parcel, updates
-from runbook.revert.objects.history import DeletionHistory
+from runbook.revert.apply import updates
+from runbook.revert.deletions.history import DeletionHistory
+from runbook.revert.parcel import parcel
 from runbook.revert.preparation import deleted_objects
 from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.triage.plan_writing.repair_writer import UndeleteDraft

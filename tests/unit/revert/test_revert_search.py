@@ -9,8 +9,8 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.plan.file import load as planfile
-from runbook.revert.objects.cluster_objects import revert_entries
-from runbook.revert.objects.history import DeletionHistory
+from runbook.revert.apply.cluster_objects import revert_entries
+from runbook.revert.deletions.history import DeletionHistory
 from runbook.revert.preparation import backup_search
 from runbook.revert.preparation.backup_search import BackupPlace
 from runbook.revert.preparation.deletion_sources import DeletionSources

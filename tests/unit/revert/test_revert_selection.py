@@ -8,8 +8,10 @@ import pytest
 from runbook.base.errors import NoSuchState, Refused
 from runbook.base.layout import Screen
 from runbook.plan import note_ids
-from runbook.revert.objects import migrations, parcel, updates
-from runbook.revert.objects.kept_copy import REVERT_SUFFIX, KeptCopy
+from runbook.revert.apply import updates
+from runbook.revert.parcel import parcel
+from runbook.revert.saved import migrations
+from runbook.revert.saved.kept_copy import REVERT_SUFFIX, KeptCopy
 from runbook.revert.view.reverted_fields import format_first_differences
 from tests.support.deleted_shop import make_object
 from tests.unit.revert.test_merge import manager

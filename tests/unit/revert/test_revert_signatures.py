@@ -12,8 +12,8 @@ from runbook.engine.runs.directory import state_dir
 from runbook.operate.forks.replaced_data import ReplacedData, ReplacedDataListing
 from runbook.plan.file import load as planfile
 from runbook.plan.recovery_url import MEMBERS_URL
+from runbook.revert.apply.cluster_objects import undelete_entries
 from runbook.revert.checks.beforehand import Undeletable
-from runbook.revert.objects.cluster_objects import undelete_entries
 from runbook.revert.preparation import backup_search
 from runbook.revert.preparation.deletion_sources import DeletionSources
 from tests.support.deleted_shop import make_object

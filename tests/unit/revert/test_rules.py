@@ -15,10 +15,11 @@ from runbook.operate.view.preview import document, summary
 from runbook.plan.file.problems import PlanErrors
 from runbook.plan.plan_digest import plan_digest
 from runbook.plan.step import Result, RunInputs
-from runbook.revert.objects import cluster_objects, parcel, scopes, undoing, volumes, work
-from runbook.revert.objects.kept_copy import KeptCopy
-from runbook.revert.objects.reading import ObjectReader
-from runbook.revert.objects.volumes import VolumeFate
+from runbook.revert.apply import cluster_objects, undoing, volumes, work
+from runbook.revert.apply.volumes import VolumeFate
+from runbook.revert.deletions.reading import ObjectReader
+from runbook.revert.parcel import parcel, scopes
+from runbook.revert.saved.kept_copy import KeptCopy
 from tests.support import repair_plans
 from tests.support.deleted_shop import (
     BOOK,

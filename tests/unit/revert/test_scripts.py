@@ -8,8 +8,9 @@ import subprocess
 
 import pytest
 
-from runbook.revert.objects import cluster_objects, parcel, rehearsal, undoing
-from runbook.revert.objects.work import creation_list, split_for_lanes
+from runbook.revert.apply import cluster_objects, rehearsal, undoing
+from runbook.revert.apply.work import creation_list, split_for_lanes
+from runbook.revert.parcel import parcel
 from tests.support.deleted_shop import SHOP, WEB, item_names, make_object, pack_parcel, seen
 from tests.support.held_back_objects import held_back
 

@@ -8,7 +8,8 @@ import pytest
 from runbook.plan.finding import TASK
 from runbook.plan.states import judge_answer
 from runbook.plan.step import RunInputs
-from runbook.revert.objects import cluster_objects, parcel, work
+from runbook.revert.apply import cluster_objects, work
+from runbook.revert.parcel import parcel
 from runbook.revert.steps import AwaitDeletion
 from tests.support.deleted_shop import SHOP, make_object, terminating
 

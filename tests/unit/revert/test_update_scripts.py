@@ -7,9 +7,10 @@ from pathlib import Path
 
 from runbook.plan.sequels import ask_one
 from runbook.plan.step import Result, RunInputs
-from runbook.revert.objects import cluster_objects, parcel, updates, workloads
-from runbook.revert.objects.item import ParcelItem, id_of
-from runbook.revert.objects.scopes import Purpose
+from runbook.revert.apply import cluster_objects, updates, workloads
+from runbook.revert.parcel import parcel
+from runbook.revert.parcel.item import ParcelItem, id_of
+from runbook.revert.parcel.scopes import Purpose
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED
 from tests.support.deleted_shop import PLAN, make_object
 from tests.unit.revert.test_scripts import run

@@ -8,9 +8,9 @@ import pytest
 from runbook.operate.registry import procedure_of_run
 from runbook.plan.finding import TASK
 from runbook.plan.repairs import repairs_for_journal
+from runbook.revert.apply import cluster_objects, workloads
 from runbook.revert.checks.afterwards import UndeletedWork
-from runbook.revert.objects import cluster_objects, workloads
-from runbook.revert.objects.scopes import Purpose
+from runbook.revert.parcel.scopes import Purpose
 from runbook.revert.preparation import deleted_objects
 from tests.support.deleted_shop import SHOP, make_object
 from tests.unit.revert.test_revert import build_plan, mark_revision

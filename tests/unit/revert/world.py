@@ -15,11 +15,12 @@ from runbook.control_plane.checks.surveyed import ExaminingCheck
 from runbook.control_plane.facts.records import Facts
 from runbook.engine.runs.run_history import RunHistory
 from runbook.plan.step import Result, RunInputs
+from runbook.revert.apply import cluster_objects, work
 from runbook.revert.checks.afterwards import Undeleted, UndeletedWork
 from runbook.revert.checks.beforehand import Undeletable
-from runbook.revert.objects import cluster_objects, parcel, work
-from runbook.revert.objects.history import DeletionHistory
-from runbook.revert.objects.item import id_of
+from runbook.revert.deletions.history import DeletionHistory
+from runbook.revert.parcel import parcel
+from runbook.revert.parcel.item import id_of
 from runbook.revert.preparation import deleted_copies, deleted_objects
 from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.snapshots.members.recovery.rebuild import open_database

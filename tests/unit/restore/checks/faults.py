@@ -27,7 +27,7 @@ from runbook.repair.checks.hosts import RENEWAL_LACKS_SCRIPT
 from runbook.repair.checks.newcomers import BlankHosts
 from runbook.restore.checks.moving.addresses import NAMING_FILES_SCRIPT
 from runbook.restore.checks.runner import inspect
-from runbook.revert.objects import parcel
+from runbook.revert.parcel import parcel
 from tests.support import cluster_data, wal
 from tests.support import deleted_shop as deleted
 from tests.support import former_manifests as former

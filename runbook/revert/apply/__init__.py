@@ -1,0 +1,1 @@
+"""Ask the API server what is left to do, and turn that into requests for a host."""

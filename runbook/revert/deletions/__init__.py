@@ -1,0 +1,1 @@
+"""Select the objects of an undelete, from the data before a deletion."""

@@ -1,0 +1,1 @@
+"""Decide which fields of an object go back, and which must stay."""

@@ -1,0 +1,200 @@
+"""The states before and after the writes of one change, with each object at its own revision.
+
+Others write to the same objects while Helm waits, for example, and also between two writes of the change. Their fields
+are the same in both states, so a revert does not take them back.
+"""
+
+import contextlib
+import itertools
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from runbook.base import typed_command
+from runbook.base.errors import NoSuchState, Refused, RepeatCommand
+from runbook.plan.revision_list import RevisionList
+from runbook.revert.deletions.history import DeletionHistory
+from runbook.revert.merge.field_sets import find_list_keys
+from runbook.revert.merge.merging import Merge
+from runbook.revert.parcel.helm import release_of_record
+from runbook.revert.parcel.parcel import ParcelNote
+from runbook.snapshots.etcd_files.format.protobuf import is_terminating
+from runbook.snapshots.etcd_files.objects.decoding import Decoded, Json, decode
+from runbook.snapshots.etcd_files.objects.index import Index, WantedKeys, read_entries
+from runbook.snapshots.etcd_files.objects.key_table import EntryLocation, KeyTable
+from runbook.snapshots.members.recovery.keyspace import KeyChange
+
+_MAX_NAMED_CHANGES = 10
+
+
+class _Version(NamedTuple):
+    """Where a key's value is in the database of ``reader``. ``place`` is None if the key does not exist."""
+
+    revision: int
+    reader: Index
+    place: EntryLocation | None
+
+    def is_lasting(self, key: bytes) -> bool:
+        """Return True if the object exists, and is not known to be in the course of its deletion."""
+        if not self.place:
+            return False
+        with contextlib.suppress(Refused):
+            return not is_terminating(self.reader.read_plain(key, self.place))
+        return True
+
+    def read_body(self, key: bytes) -> Json:
+        """Return the object. Raises Refused."""
+        decoded = decode(self.reader.read_plain(key, self.place))
+        if decoded.unknown:
+            raise Refused("it has fields that this version of runbook does not know", reference="object-undecodable")
+        return decoded.body
+
+
+class _Span(NamedTuple):
+    """The versions around some of the change's writes of one key, between which nobody else has written that key."""
+
+    before: _Version
+    after: _Version
+
+
+class _PatchedIndex(Index):
+    """An index in which some keys have another version. The spans in ``undone`` are taken back in those objects."""
+
+    def __init__(
+        self, index: Index, versions: Mapping[bytes, _Version], undone: Mapping[bytes, Sequence[_Span]] = frozendict()
+    ) -> None:
+        vars(self).update(vars(index))
+        self._index = index
+        self._versions = versions
+        self._undone = undone
+        patches = (
+            (key, *version.place, 0) if version.place else (key, 0, 0, version.revision)
+            for key, version in versions.items()
+            if index.wanted(key)
+        )
+        self.live = KeyTable(itertools.chain(patches, ((key, *place, 0) for key, place in index.live.items())))
+
+    def with_wanted(self, wanted: WantedKeys) -> Index:
+        return _PatchedIndex(self._index.with_wanted(wanted), self._versions, self._undone)
+
+    def read_stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
+        version = self._versions.get(key)
+        return version.reader.read_stored(key, version.place) if version else self._index.read_stored(key, place)
+
+    def object(self, key: bytes) -> Decoded:
+        if not (spans := self._undone.get(key)):
+            return super().object(key)
+        version = self._versions[key]
+        body = version.read_body(key)
+        for span in spans:
+            body = _take_back(span.before.read_body(key), span.after.read_body(key), body)
+        body["metadata"]["resourceVersion"] = str(version.revision)
+        return Decoded(body)
+
+
+def _take_back(before: Json, after: Json, later: Json) -> Json:
+    """Return ``later`` without the change from ``before`` to ``after``. A field that has a third value keeps it."""
+    body: Json = Merge(find_list_keys(before, after, later)).apply(before, after, later)
+    earlier_managers, own_managers, later_managers = (
+        version["metadata"].get("managedFields") or [] for version in (before, after, later)
+    )
+    entries = [*earlier_managers, *(entry for entry in later_managers if entry not in own_managers)]
+    managers = {(entry.get("manager"), entry.get("operation"), entry.get("subresource")): entry for entry in entries}
+    return {**body, "metadata": {**body["metadata"], "managedFields": list(managers.values())}}
+
+
+class ChangeStates(NamedTuple):
+    """``last_writes`` has the keys of the change, each with the revision at which it is in ``after``."""
+
+    before: Index
+    after: Index
+    last_writes: Mapping[bytes, int]
+
+
+def read_change(revisions: RevisionList, open_at: Callable[[int], tuple[DeletionHistory, Index]]) -> ChangeStates:
+    """Return the states around these writes. ``open_at`` returns data as of a revision. Raises NoSuchState.
+
+    A change can outlast a compaction, so the data at its end may lack its first writes.
+    """
+    spans: defaultdict[bytes, list[_Span]] = defaultdict(list)
+    indexes = []
+    remaining = revisions.last
+    while remaining:
+        history, index = open_at(remaining)
+        compacted = history.database.compacted()
+        if compacted >= remaining:
+            message = f"etcd had compacted the state before revision {remaining} when this data was saved"
+            raise NoSuchState(message, reference="moment-outside-window")
+        _note_spans(history, index, revisions, spans)
+        indexes.append(index)
+        remaining = revisions.find_last_up_to(compacted)
+
+    before, after, undone = {}, {}, {}
+    for key, newest_first in spans.items():
+        after[key] = newest_first[0].after
+        before[key], undone[key] = _find_earlier_state(key, newest_first)
+    last_writes = {key: version.revision for key, version in after.items()}
+    after |= _hide_other_releases(indexes[0], last_writes)
+    at_beginning = history.index(revisions.first - 1)
+    return ChangeStates(_PatchedIndex(at_beginning, before, undone), _PatchedIndex(indexes[0], after), last_writes)
+
+
+def _find_earlier_state(key: bytes, newest_first: Sequence[_Span]) -> tuple[_Version, list[_Span]]:
+    """Return what a key would be without the change: a version, and the spans to take back in that version."""
+    version = newest_first[0].before
+    undone: list[_Span] = []
+    for later, span in itertools.pairwise(newest_first):
+        exists = span.after.is_lasting(key)
+        if exists != later.before.is_lasting(key):
+            break  # somebody else has deleted or created the object, so nothing is left of the earlier writes
+        if exists and span.before.is_lasting(key):
+            undone.append(span)
+        else:
+            version, undone = span.before, []
+    return version, undone
+
+
+def _hide_other_releases(index: Index, keys: Iterable[bytes]) -> dict[bytes, _Version]:
+    """Remove the records of the releases that the change has not written. Their upgrades are no part of it."""
+    own_releases = {None, *map(release_of_record, keys)}
+    removed = _Version(index.revision, index, None)
+    return {key: removed for key in index.live if release_of_record(key) not in own_releases}
+
+
+def _note_spans(
+    history: DeletionHistory, index: Index, revisions: RevisionList, spans: defaultdict[bytes, list[_Span]]
+) -> None:
+    """Note the writes since the database's compaction, newest first, and the versions that they have replaced."""
+    compacted = history.database.compacted()
+    wanting_predecessor: set[bytes] = set()
+    for key, name, offset, size in read_entries(history.database):
+        write = KeyChange(name, b"")
+        is_selected = compacted < write.revision <= index.revision and write.revision in revisions
+        if not (is_selected or key in wanting_predecessor):
+            continue
+        version = _Version(write.revision, index, None if write.deletes else EntryLocation(offset, size))
+        newest_first = spans[key]
+        if not is_selected:
+            newest_first[-1] = newest_first[-1]._replace(before=version)
+            wanting_predecessor.remove(key)
+            continue
+        # The data after a compaction still has the last write before it, as the predecessor of a later one.
+        continues = key in wanting_predecessor or (newest_first and newest_first[-1].before.revision == write.revision)
+        after = newest_first.pop().after if continues else version
+        newest_first.append(_Span(version._replace(place=None), after))
+        wanting_predecessor.add(key)
+
+
+def describe_unattributed_changes(changes: Sequence[str]) -> ParcelNote:
+    """Return the warning about the changes in a plan's `unattributed`. It is no task, because they may be meant."""
+    numbers = [change.partition(":")[0] for change in changes]
+    named = "; ".join(f"change {change}" for change in changes[:_MAX_NAMED_CHANGES])
+    more = f"; and {len(changes) - _MAX_NAMED_CHANGES} more" if len(changes) > _MAX_NAMED_CHANGES else ""
+    saw = f"not reverted, because nothing shows who has made them at that time: {named}{more}"
+    do = "if they are part of the mistake, decline, and "
+    if typed_command.current().takes("--change"):
+        do += f"type `{RepeatCommand.adding({'--change': numbers}).command}`"
+    else:
+        options = " ".join(f"--change {number}" for number in numbers)
+        do += f"add `{options}` to the `runbook revert` command that has written this plan"
+    return ParcelNote("unattributed-changes", saw, do)

@@ -1,0 +1,1 @@
+"""The encrypted copies of deleted and reverted objects, which outlast a compaction."""
