@@ -42,7 +42,7 @@ spec:
     cron: ""                    # five cron fields, instead of pace
     deadline: 30m
     namespace: kube-system
-    image: registry.example.com/runbook:0.11.0    # an image with runbook; see docs/install.md
+    image: registry.example.com/runbook:0.12.0    # an image with runbook; see docs/install.md
     etcdImage: registry.k8s.io/etcd:3.5.21-0      # the image of the cluster's own etcd
     secret: runbook-store       # a Secret with the store's credentials as environment variables
     imagePullSecret: ""         # a Secret with the login for your registry

@@ -44,7 +44,7 @@ spec:
     deadline: 6h                  # the time limit for the whole Job
     overdue: 48h                  # the report calls a cluster overdue if its last proven drill is older than this
     namespace: runbook
-    image: registry.internal/runbook:0.11.0
+    image: registry.internal/runbook:0.12.0
     secret: store-credentials     # a Secret whose keys become environment variables
     keys: drill-keys              # a Secret that is mounted at /etc/runbook/keys
     parallelism: 2

@@ -1,3 +1,3 @@
 """runbook: restores etcd on self-managed Kubernetes control planes."""
 
-__version__ = "0.11.0"
+__version__ = "0.12.0"
