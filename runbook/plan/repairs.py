@@ -325,8 +325,11 @@ class Revert(Undelete):
     """The changes that these writes belong to, each as `NUMBER: WHAT`. They are only named."""
     unattributed: tuple[str, ...] = ()
     """The changes at the same time whose writers are unknown, each as `NUMBER: WHAT`. They are only named."""
+    delete_new: bool = False
+    """The objects that these writes have created are deleted. It needs ``revisions``."""
 
-    verb, options = "revert", (*Undelete.options, "through", "restored", "revisions", "changes", "unattributed")
+    verb = "revert"
+    options = (*Undelete.options, "through", "restored", "revisions", "changes", "unattributed", "deleteNew")
     noun = "revert"
     question = "Revert these objects?"
     remains_after_undo = "changes that somebody has made since the revert stay"
@@ -379,6 +382,8 @@ class Revert(Undelete):
             and is_before(self.through, recovery.until)
         ):
             return f"`through` is {self.through}, which is before the state in `from`, {recovery.until}"
+        if self.delete_new and not self.revisions:
+            return "`deleteNew` needs `revisions`, because a window of time also contains other people's new objects"
         return self._find_fault_in_revisions(recovery.until if recovery else "") if self.revisions else None
 
     def _find_fault_in_revisions(self, until: str) -> str | None:
@@ -391,15 +396,16 @@ class Revert(Undelete):
 
     def why_misplaced(self, earlier: Sequence[Repair]) -> str | None:
         others = (other for other in earlier if isinstance(other, Revert))
-        if any(
-            (other.source, other.mistake, other.restored) != (self.source, self.mistake, self.restored)
-            for other in others
-        ):
+        if any(other._shared_options != self._shared_options for other in others):
             return (
-                "found another `from`, `through`, `revisions` or `restored` than in the entry before; "
+                "found another `from`, `through`, `revisions`, `restored` or `deleteNew` than in the entry before; "
                 "write a plan for each"
             )
         return super().why_misplaced(earlier)
+
+    @property
+    def _shared_options(self) -> tuple[str, str, str, bool]:
+        return self.source, self.mistake, self.restored, self.delete_new
 
 
 @dataclass(frozen=True)
@@ -521,7 +527,7 @@ FORMS: Forms = {
     ),
     Revert: Form(
         f"{_COMMON_FIELDS} source encryption_config store_endpoint store_region partial via through restored",
-        when_set="revisions changes unattributed",
+        when_set="revisions changes unattributed delete_new",
         left_out="identity_file",
     ),
     RevertManifests: Form(f"{_COMMON_FIELDS} source components data_dir sha256"),

@@ -58,7 +58,8 @@ def mark_revision(world):
 
 
 def build_plan(target, source, **keys):
-    entry = {"revert": target, "from": source, **{name: str(value) for name, value in keys.items()}}
+    values = {name: value if isinstance(value, bool) else str(value) for name, value in keys.items()}
+    entry = {"revert": target, "from": source, **values}
     return repair_plans.plan(json.dumps(entry)[1:-1])
 
 

@@ -174,11 +174,20 @@ def test_the_saved_copy_serves_the_same_change_but_not_its_whole_time(shop):
         pytest.param({"revisions": "5-x", "through": 5}, id="not a number"),
         pytest.param({"revisions": "5-7", "through": 9}, id="another end"),
         pytest.param({"revisions": "6-7", "through": 7}, id="another beginning"),
+        pytest.param({"deleteNew": True, "through": 7}, id="deletion in a window of time"),
     ],
 )
 def test_revisions_that_do_not_fit_are_refused(keys):
     with pytest.raises(PlanErrors):
         build_plan("/registry/", "member://freshest?until=4", **keys)
+
+
+def test_only_a_plan_that_says_so_deletes_new_objects():
+    def read_entry(**keys):
+        return build_plan("/registry/", "member://freshest?until=4", revisions="5-7", through=7, **keys).repair[0]
+
+    assert not read_entry().delete_new
+    assert read_entry(deleteNew=True).delete_new
 
 
 @pytest.mark.parametrize(
