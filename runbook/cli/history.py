@@ -2,7 +2,7 @@
 
 import contextlib
 import itertools
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
 import click
@@ -17,8 +17,7 @@ from runbook.plan.file import load as planfile
 from runbook.plan.login_options import LoginOptions
 from runbook.plan.object_name import ObjectName, parse_object
 from runbook.plan.plan import RestorePlan
-from runbook.revert.changes.change import Change
-from runbook.revert.changes.choice import suggest_change
+from runbook.revert.changes.values import use_keys_of_hosts
 from runbook.revert.view import history as view
 from runbook.revert.view.history_changes import format_changes, list_changes
 from runbook.revert.view.history_search import ChangeFilter, ChangeSearch
@@ -104,17 +103,18 @@ def _print_changes(plan: RestorePlan, selection: ChangeFilter, plan_file: Path |
         log_search = LogSearch(plan, selection.since, stack)
         logs = log_search.open_logs()
         search = ChangeSearch(selection)
+        read_keys = use_keys_of_hosts(plan)
         hints = [HINT]
         if output == "json":
-            rows = _require_possible_name(view.list_writes(logs, search), search, selection)
+            rows = _require_possible_name(view.list_writes(logs, search, read_keys), search, selection)
             lines = view.format_json(log_search.member, rows, search, logs, log_search.problems)
         elif selection.everything or selection.name:
-            rows = _require_possible_name(view.list_writes(logs, search), search, selection)
+            rows = _require_possible_name(view.list_writes(logs, search, read_keys), search, selection)
             lines = view.format_writes(rows, search)
             hints.insert(0, REVERT_HINT)
         else:
-            found = list_changes(logs, search)
-            command = _format_revert_command(found.changes, plan_file, selection.namespace)
+            found = list_changes(logs, search, read_keys)
+            command = _format_revert_command(plan_file, selection.namespace) if found.changes else []
             lines = itertools.chain(format_changes(found, search), command)
         for line in lines:
             click.echo(line)
@@ -122,14 +122,10 @@ def _print_changes(plan: RestorePlan, selection: ChangeFilter, plan_file: Path |
         click.echo("\n".join([*Screen.current().wrap(remarks), *view.describe_earlier_sources(logs)]), err=True)
 
 
-def _format_revert_command(changes: Sequence[Change], plan_file: Path | None, namespace: str) -> list[str]:
-    """Return the command that undoes one of the changes. It keeps the typed hosts and logins."""
-    change = suggest_change(changes)
-    if not change:
-        return []
-    options = {"--plan": plan_file, "-n": namespace, "--change": str(change.number)}
-    command = RepeatCommand.with_verb("revert", options)
-    heading = f"To undo a change without an outage, give its number. For {change.number}, type:"
+def _format_revert_command(plan_file: Path | None, namespace: str) -> list[str]:
+    """Return the command that undoes a change, with a placeholder. It keeps the typed hosts and logins."""
+    command = RepeatCommand.with_verb("revert", {"--plan": plan_file, "-n": namespace, "--change": "NUMBER"})
+    heading = "To undo a change without an outage, replace NUMBER with its number:"
     return [*Screen.current().wrap(heading), *Screen.current().commands([command])]
 
 

@@ -7,11 +7,11 @@ copy them. Unless a client names its manager, the API server takes the first wor
 import re
 from functools import lru_cache
 
-HELM = "helm"
+HELM, KUBECTL = "helm", "kubectl"
 KUBERNETES_MANAGERS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet")
 
 _MANAGERS = {
-    "kubectl": r"kubectl(-.+)?",
+    KUBECTL: r"kubectl(-.+)?",
     HELM: r"helm",
     "Argo CD": r"argocd(-controller|-application-controller|-server)?",
     "Flux": r"flux|kustomize-controller|helm-controller",

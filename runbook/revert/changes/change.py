@@ -2,8 +2,14 @@
 
 from dataclasses import dataclass, field
 
+from runbook.snapshots.etcd_files.format.object_names import namespace_of
 from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
+from runbook.snapshots.members.recovery.moment import NAMESPACES
 
+type Application = tuple[str, str]
+"""A tool, and its name for a release, an application or an ApplySet."""
+
+DEFINITIONS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"
 CREATED, UPDATED, DELETED = "created", "updated", "deleted"
 WRITTEN = "written"
 """The log does not show whether the object had existed."""
@@ -17,6 +23,10 @@ class Change:
     manager: str = ""
     subject: str = ""
     writes: list[LogEvent] = field(default_factory=list)
+    applications: set[Application] = field(default_factory=set)
+    """What its tool has deployed. If the writer is unknown, these are the applications that its objects belong to."""
+    api_times: set[int] = field(default_factory=set)
+    """The times of its writes by the API server's clock, which is finer than that of the log."""
 
     @property
     def number(self) -> int:
@@ -50,3 +60,8 @@ class Change:
             else:
                 effects[write.key] = UPDATED if earlier == DELETED else earlier or _EFFECTS[write.verb]
         return effects
+
+
+def find_namespace(key: bytes) -> bytes:
+    """Return an object's namespace. A Namespace counts as one of its own objects."""
+    return key.removeprefix(NAMESPACES) if key.startswith(NAMESPACES) else namespace_of(key)

@@ -1,66 +1,117 @@
-"""Choose the changes that `runbook revert --change` names, and the one for which `history` prints it."""
+"""Choose the changes that `runbook revert --change` names, and find those that are related to them."""
 
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from runbook.base.errors import NextStep, Refused, RepeatCommand
-from runbook.plan.deployment_tools import find_tool
 from runbook.plan.revision_list import RevisionList
-from runbook.revert.changes.change import CREATED, DELETED, Change
+from runbook.revert.changes.change import Change
 from runbook.revert.changes.grouping import group_changes
-from runbook.revert.merge.marks import RUNBOOK_MANAGER
-from runbook.revert.mistakes.reversal import is_kept_by_cluster
-from runbook.snapshots.etcd_files.objects.index import label
+from runbook.revert.changes.related import SYNC_SECONDS, RelatedChange, Relations
+from runbook.revert.changes.values import ReadKeys, ReadValue, open_values
 from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS, ChangeLog
+from runbook.snapshots.members.recovery.history import DELETION_VERBS
 from runbook.snapshots.members.recovery.moment import rfc3339
 
 _NOTHING_CHANGED = "nothing was changed"
 
 
+class _Window:
+    """The changes of a log since a time, which moves back when that is needed."""
+
+    def __init__(self, log: ChangeLog, read_value: ReadValue, time: int) -> None:
+        self.log = log
+        self._read_value = read_value
+        self._group(time)
+
+    def reach_back(self, time: int) -> bool:
+        """Include each change that can be related to a write at this time. Return True if the window has grown."""
+        is_too_short = time - SYNC_SECONDS < self._since
+        if is_too_short:
+            self._group(time)
+        return is_too_short
+
+    def _group(self, time: int) -> None:
+        self._since = time - SYNC_SECONDS - 2 * PAUSE_SECONDS  # so that a near change seldom needs a second reading
+        grouping = group_changes(self.log.events(), self._read_value, self._since)
+        self.changes = grouping.changes
+        self.by_number = {change.number: change for change in self.changes}
+        self.relations = Relations(grouping, self._read_value)
+
+
 @dataclass(frozen=True)
 class ChosenChanges:
-    """``unattributed`` are the changes of unknown writers at the same time that have written other objects."""
+    """The changes that the user has named, oldest first. Its methods read the log, so they need it to be open."""
 
     log: ChangeLog
     changes: Sequence[Change]
-    revisions: RevisionList
-    unattributed: Sequence[Change]
+    kept: Collection[int]
+    _window: _Window = field(repr=False)
+
+    @property
+    def revisions(self) -> RevisionList:
+        """The revisions of the changes' writes."""
+        return RevisionList.of(write.revision for change in self.changes for write in change.writes)
+
+    def list_related(self, known: Mapping[int, str] = frozendict()) -> list[RelatedChange]:
+        """Return the changes that need a decision, oldest first. What is related to one of them is listed too.
+
+        ``known`` has the reasons for further changes, by the numbers that :meth:`find_deleter` has returned.
+        """
+        window = self._window
+        while True:
+            chosen = [window.by_number[change.number] for change in self.changes]
+            reasons = {window.by_number[number]: reason for number, reason in known.items()}
+            related = window.relations.find(chosen, self.kept, reasons)
+            if not window.reach_back(min(change.began_at for change in [*chosen, *(one.change for one in related)])):
+                return related
+
+    def find_deleter(self, key: bytes) -> Change | None:
+        """Return the change that has last deleted a key; None if the key exists again, or if the log has none."""
+        deletion = None
+        for event in self.log.events():
+            if event.key == key and not event.end:
+                deletion = (deletion or event) if event.verb in DELETION_VERBS else None
+        if deletion is None:
+            return None
+        self._window.reach_back(deletion.time)
+        return next((change for change in self._window.changes if deletion in change.writes), None)
 
 
-def choose_changes(logs: Sequence[ChangeLog], numbers: Collection[int], listing: NextStep) -> ChosenChanges:
-    """Return the changes with these numbers. ``listing`` is the command that lists the changes. Raises Refused."""
+def choose_changes(
+    logs: Sequence[ChangeLog],
+    numbers: Collection[int],
+    listing: NextStep,
+    kept: Collection[int] = (),
+    read_keys: ReadKeys = tuple,
+) -> ChosenChanges:
+    """Return the changes with these numbers. Raises Refused.
+
+    ``listing`` is the command that lists the changes. ``kept`` has the numbers of changes that are not in the mistake.
+    """
     first = min(numbers)
     log = next((log for log in reversed(logs) if 0 < log.first_revision <= first), logs[0])
     began_at = next((event.time for event in log.events() if event.revision >= first), None)
     if began_at is None:
-        raise _not_found_error(first, [], log, listing)
-    changes = group_changes(log.events(), log.writes.read_value, began_at - PAUSE_SECONDS).changes
-    by_number = {change.number: change for change in changes}
+        raise _not_found_error(first, numbers, [], log, listing)
+    window = _Window(log, open_values(log, read_keys), began_at)
     for number in sorted(numbers):
-        if number not in by_number:
-            raise _not_found_error(number, changes, log, listing)
-        _require_exact(by_number[number])
-    chosen = [by_number[number] for number in sorted(numbers)]
-    keys = _require_separate_objects(chosen)
-
-    began_at = min(change.began_at for change in chosen) - PAUSE_SECONDS
-    ended_at = max(change.ended_at for change in chosen) + PAUSE_SECONDS
-    unattributed = [
-        change
-        for change in changes
-        if not change.manager and change.began_at <= ended_at and began_at <= change.ended_at
-        if keys.isdisjoint(write.key for write in change.writes)
-    ]
-    revisions = RevisionList.of(write.revision for change in chosen for write in change.writes)
-    return ChosenChanges(log, chosen, revisions, unattributed)
+        if number not in window.by_number:
+            raise _not_found_error(number, numbers, window.changes, log, listing)
+    chosen = [window.by_number[number] for number in sorted(set(numbers))]
+    _require_exact(chosen)
+    return ChosenChanges(log, chosen, kept, window)
 
 
-def _not_found_error(number: int, changes: Sequence[Change], log: ChangeLog, listing: NextStep) -> Refused:
+def _not_found_error(
+    number: int, numbers: Collection[int], changes: Sequence[Change], log: ChangeLog, listing: NextStep
+) -> Refused:
     message = f"{log.name} has no change with the number {number}"
     next_step = listing
     if enclosing := next((one for one in changes if any(write.revision == number for write in one.writes)), None):
         message += f"; that revision is a later write of the change {enclosing.number}"
-        next_step = RepeatCommand.changing({"--change": str(enclosing.number)}, "undoes all of that change")
+        corrected = sorted({*numbers, enclosing.number} - {number})
+        next_step = RepeatCommand.changing({"--change": list(map(str, corrected))}, "takes all of that change")
     elif number < log.first_revision:
         message += f"; it begins only at revision {log.first_revision}"
     return Refused(
@@ -72,11 +123,13 @@ def _not_found_error(number: int, changes: Sequence[Change], log: ChangeLog, lis
     )
 
 
-def _require_exact(change: Change) -> None:
-    if change.is_exact:
+def _require_exact(changes: Sequence[Change]) -> None:
+    change = next((change for change in changes if not change.is_exact), None)
+    if change is None:
         return
-    through = rfc3339(change.ended_at + PAUSE_SECONDS) if change.ended_at else "TIME"
-    moments = {"--to": rfc3339(change.began_at) or "TIME", "--through": through}
+    ended_at = max(change.ended_at for change in changes)
+    through = rfc3339(ended_at + PAUSE_SECONDS) if ended_at else "TIME"
+    moments = {"--to": rfc3339(changes[0].began_at) or "TIME", "--through": through}
     note = "selects all that anybody has changed at that time, so check its list of objects"
     raise Refused(
         f"the revisions of the change {change.number} are only estimates",
@@ -85,38 +138,3 @@ def _require_exact(change: Change) -> None:
         meaning="the log does not show whether some writes near this change have succeeded",
         next=(RepeatCommand.changing({"--change": None, **moments}, note),),
     )
-
-
-def _require_separate_objects(changes: Sequence[Change]) -> set[bytes]:
-    """Return the changes' keys. A revert takes one step back for each object, with all that lies between two writes."""
-    writers: dict[bytes, Change] = {}
-    for change in changes:
-        if shared := next((write.key for write in change.writes if write.key in writers), None):
-            newest = str(changes[-1].number)
-            raise Refused(
-                f"the changes {writers[shared].number} and {change.number} have both written {label(shared)}",
-                reference="changes-overlap",
-                facts=_NOTHING_CHANGED,
-                meaning="such changes must be reverted one after the other, the newest first",
-                next=(RepeatCommand.changing({"--change": newest}, "undoes the newest of the changes"),),
-            )
-        writers |= {write.key: change for write in change.writes}
-    return set(writers)
-
-
-def suggest_change(changes: Sequence[Change]) -> Change | None:
-    """Return the newest change of a deployment tool that a revert can undo, or else that of the next best writer."""
-    revertible = [change for change in changes if change.is_exact and _has_work_for_revert(change)]
-
-    def rank(change: Change) -> tuple[bool, bool, bool]:
-        only_deletes = set(change.list_effects().values()) == {DELETED}  # that may well be a revocation
-        return bool(find_tool(change.manager)), bool(change.manager), not only_deletes
-
-    return max(reversed(revertible), key=rank, default=None)
-
-
-def _has_work_for_revert(change: Change) -> bool:
-    """A revert deletes nothing, and runbook's own changes are undone by a rollback."""
-    effects = change.list_effects().items()
-    has_objects = any(effect != CREATED and not is_kept_by_cluster(key) for key, effect in effects)
-    return has_objects and change.manager != RUNBOOK_MANAGER

@@ -4,20 +4,18 @@ The log does not name a writer. A value shows its field managers, each with the 
 no value, so only the deleted object's last value says anything, and only if the log still has that value.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from enum import Enum, auto
 from functools import lru_cache
 from typing import NamedTuple
 
 from runbook.plan.deployment_tools import HELM, KUBERNETES_MANAGERS, find_tool
 from runbook.revert.changes.metadata import FieldManager, Metadata, is_same_content, parse_metadata
+from runbook.revert.changes.values import ReadValue
 from runbook.revert.merge.marks import RUNBOOK_MANAGER
 from runbook.snapshots.etcd_files.format.object_names import kind_of, parts_of
 from runbook.snapshots.etcd_files.objects.controlled import is_made_by
 from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
-
-type ReadValue = Callable[[int, bytes], bytes]
-"""Returns the value that the log's entry with this index puts at this key."""
 
 _MAX_MANAGER_AGE = 60
 """Seconds. A field manager with an older time has not made the write. Removing a field does not renew any time."""
@@ -59,6 +57,8 @@ class Evidence(NamedTuple):
     origin: Origin
     manager: str = ""
     metadata: Metadata = Metadata()
+    time: int = 0
+    """The time that the API server has recorded for the manager; 0 if there is none."""
 
     @property
     def applications(self) -> Mapping[str, str]:
@@ -122,7 +122,7 @@ class Witness:
             origin = Origin.OPERATOR
         else:
             origin = Origin.CHANGE
-        return Evidence(origin, writer.name, metadata)
+        return Evidence(origin, writer.name, metadata, writer.time)
 
     def _find_writer(self, event: LogEvent, metadata: Metadata) -> FieldManager:
         """Return the field manager that has written a value."""

@@ -11,9 +11,10 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from runbook.plan.deployment_tools import HELM, find_tool
-from runbook.revert.changes.change import Change
-from runbook.revert.changes.evidence import Evidence, Origin, ReadValue, Witness
+from runbook.revert.changes.change import DEFINITIONS, Change, find_namespace
+from runbook.revert.changes.evidence import Evidence, Origin, Witness
 from runbook.revert.changes.releases import Releases, parse_record
+from runbook.revert.changes.values import ReadValue
 from runbook.revert.merge.marks import RUNBOOK_MANAGER
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of
 from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS
@@ -30,7 +31,6 @@ _TOOLS_OF_MANY = ("kubectl", HELM)
 """Every team has these under the same name, so only the namespace tells their changes apart."""
 _TERRAFORM = "Terraform"
 """One run writes under several names: each provider has its own, and `kubernetes_manifest` has another."""
-_DEFINITIONS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"
 
 
 class Grouping(NamedTuple):
@@ -147,7 +147,8 @@ class _Grouper:
             if change := self._find_pruner(event, applications):
                 change.writes.append(event)
             else:
-                self._streaks.add(_Writer("", namespace=_find_namespace(event.key), deletes=True), event)
+                change = self._streaks.add(_Writer("", namespace=find_namespace(event.key), deletes=True), event)
+                change.applications.update(applications)
         changes = [*self._wholesale, *self._releases.changes, *self._streaks.changes]
         for change in changes:
             change.writes += [other for write in change.writes for other in self._same_revision.get(write.entry, ())]
@@ -157,10 +158,10 @@ class _Grouper:
     def _take_wholesale_deletion(self, event: LogEvent) -> bool:
         if event.verb not in DELETION_VERBS:
             return False
-        containers = (event.key, NAMESPACES + namespace_of(event.key), _DEFINITIONS + kind_of(event.key).encode())
+        containers = (event.key, NAMESPACES + namespace_of(event.key), DEFINITIONS + kind_of(event.key).encode())
         change = None if event.end else next(filter(None, map(self._terminating.get, containers)), None)
         if change is None:
-            is_container = event.verb == "terminate" and event.key.startswith((NAMESPACES, _DEFINITIONS))
+            is_container = event.verb == "terminate" and event.key.startswith((NAMESPACES, DEFINITIONS))
             if not (is_container or event.end):
                 return False
             change = Change()
@@ -200,9 +201,13 @@ class _Grouper:
         application = evidence.applications.get(tool, "")
         is_anonymous = not application and (tool in _TOOLS_OF_MANY or not evidence.manager)
         name = tool if tool == _TERRAFORM else evidence.manager
-        writer = _Writer(name, application, _find_namespace(event.key) if is_anonymous else b"")
+        writer = _Writer(name, application, find_namespace(event.key) if is_anonymous else b"")
         change = self._streaks.add(writer, event, evidence.manager)
+        change.api_times.add(max(event.time, evidence.time))
+        if not evidence.manager:
+            change.applications.update(evidence.applications.items())
         if application:
+            change.applications.add((tool, application))
             self._application_writes[tool, application].append(_ApplicationWrite(event.entry, event.time, change))
 
     def _find_pruner(self, event: LogEvent, applications: Iterable[tuple[str, str]]) -> Change | None:
@@ -214,8 +219,3 @@ class _Grouper:
             neighbours += writes[max(0, place - 1) : place + 1]
         nearest = min(neighbours, key=lambda write: abs(write.time - event.time), default=None)
         return nearest.change if nearest and abs(nearest.time - event.time) <= PAUSE_SECONDS else None
-
-
-def _find_namespace(key: bytes) -> bytes:
-    """Return an object's namespace. A Namespace counts as one of its own objects."""
-    return key.removeprefix(NAMESPACES) if key.startswith(NAMESPACES) else namespace_of(key)

@@ -95,8 +95,9 @@ class Releases:
         is_deletion = event.verb in DELETION_VERBS
         run = self._open.get(release)
         if run is None or _begins_another(run, record, event):
-            run = self._open[release] = _Operation(record.namespace, record.name, Change(subject=record.name))
-            self.changes.append(run.change)
+            change = Change(subject=record.name, applications={(HELM, release)})
+            run = self._open[release] = _Operation(record.namespace, record.name, change)
+            self.changes.append(change)
             for scope in run.scopes:
                 self._in_scope[scope].add(release)
         run.add(event)

@@ -17,6 +17,7 @@ from runbook.plan.plan import Plan, RestorePlan, Snapshot
 from runbook.plan.repairs import Revert
 from runbook.revert.changes.change import Change
 from runbook.revert.changes.choice import choose_changes
+from runbook.revert.changes.values import use_keys_of_hosts
 from runbook.revert.view.history_changes import describe_author, describe_change
 from runbook.snapshots.etcd_files.format.object_names import is_in_namespace, matches
 
@@ -42,13 +43,14 @@ def find_changes(
         search = LogSearch(restore_plan, 0, stack, revision=min(numbers))
         logs = search.open_logs()
         try:
-            chosen = choose_changes(logs, numbers, listing)
+            chosen = choose_changes(logs, numbers, listing, read_keys=use_keys_of_hosts(plan))
         except Refused as error:
             error.message = "\n  ".join([error.message, *search.problems])
             raise
+        related = [change for change, _ in chosen.list_related()]
     names = [parse_object(entry.target) for entry in entries]
     unattributed = tuple(
-        f"{change.number}: {describe_change(change)}" for change in chosen.unattributed if _concerns(change, names)
+        f"{change.number}: {describe_change(change)}" for change in related if _concerns(change, names)
     )
     changes = tuple(f"{one.number}: by {describe_author(one)}, {describe_change(one)}" for one in chosen.changes)
     revisions = chosen.revisions

@@ -6,6 +6,7 @@ from typing import NamedTuple
 from runbook.base.text import as_json, size
 from runbook.revert.changes.change import Change
 from runbook.revert.changes.grouping import group_changes
+from runbook.revert.changes.values import ReadKeys, open_values
 from runbook.revert.view.history_changes import describe_author, format_restore, format_revision
 from runbook.revert.view.history_search import ChangeSearch
 from runbook.snapshots.etcd_files.format.object_names import name_of
@@ -28,13 +29,13 @@ class ListedWrite(NamedTuple):
 Row = ListedWrite | Restore
 
 
-def list_writes(logs: Sequence[ChangeLog], search: ChangeSearch) -> Iterator[Row]:
+def list_writes(logs: Sequence[ChangeLog], search: ChangeSearch, read_keys: ReadKeys) -> Iterator[Row]:
     """Yield the wanted writes of these logs, and each restore in the wanted time."""
     since = search.wanted.since
     for log in logs:
         if log.restore and log.restore.at >= since:
             yield log.restore
-        changes = group_changes(log.events(), log.writes.read_value, since).changes
+        changes = group_changes(log.events(), open_values(log, read_keys), since).changes
         by_entry = {write.entry: change for change in changes for write in change.writes}
         yield from (ListedWrite(event, by_entry.get(event.entry)) for event in filter(search, log.events()))
 

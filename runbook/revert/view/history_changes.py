@@ -10,6 +10,7 @@ from runbook.base.text import clipped, columns, list_first_few, listed, plural, 
 from runbook.revert.changes.change import CREATED, DELETED, UPDATED, WRITTEN, Change
 from runbook.revert.changes.grouping import group_changes
 from runbook.revert.changes.releases import parse_record
+from runbook.revert.changes.values import ReadKeys, open_values
 from runbook.revert.view.history_search import ChangeSearch
 from runbook.snapshots.etcd_files.format.object_names import is_in_namespace, kind_of, name_of, namespace_of, parts_of
 from runbook.snapshots.etcd_files.wal.writes import printable_key
@@ -38,7 +39,7 @@ class ChangeList:
         return [row for row in self.rows if isinstance(row, Change)]
 
 
-def list_changes(logs: Sequence[ChangeLog], search: ChangeSearch) -> ChangeList:
+def list_changes(logs: Sequence[ChangeLog], search: ChangeSearch, read_keys: ReadKeys) -> ChangeList:
     """Return each change that has a wanted write.
 
     A change is whole, because `revert --change` undoes all of it.
@@ -49,7 +50,7 @@ def list_changes(logs: Sequence[ChangeLog], search: ChangeSearch) -> ChangeList:
     for log in logs:
         if log.restore and log.restore.at >= wanted.since:
             found.rows.append(log.restore)
-        grouping = group_changes(search.watch(log.events()), log.writes.read_value, wanted.since)
+        grouping = group_changes(search.watch(log.events()), open_values(log, read_keys), wanted.since)
         found.operator_writes += filter(wanted, grouping.operator_writes)
         for change in grouping.changes:
             if count := sum(map(wanted, change.writes)):

@@ -1,0 +1,91 @@
+"""Judge a change by the fields that it has written. Without both versions of an object in the log, the answer is no."""
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from runbook.revert.changes.change import CREATED, DEFINITIONS, Change
+from runbook.revert.changes.values import Place, ReadValue, list_values, read_object
+from runbook.snapshots.etcd_files.format.object_names import kind_of
+from runbook.snapshots.etcd_files.objects.cleaning import field_at
+from runbook.snapshots.etcd_files.objects.decoding import Json
+from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
+
+_NO_CONTENT = ("apiVersion", "kind", "metadata", "status")
+
+
+def is_undone(change: Change, reverts: Sequence[Change], read_value: ReadValue) -> bool:
+    """Return True if runbook's later writes have left each field that a change has written at its earlier value.
+
+    A deletion has no author, so the log never shows that a revert has deleted an object which the change has created.
+    """
+    end = change.writes[-1].entry
+    latest = {write.key: write for revert in reverts for write in revert.writes if write.entry > end}
+    first = {write.key: write for write in reversed(change.writes)}
+    last = {write.key: write for write in change.writes}
+    keys = [key for key, effect in change.list_effects().items() if effect != CREATED]
+    return bool(keys) and all(
+        key in latest and _has_put_back(first[key], last[key], latest[key], read_value) for key in keys
+    )
+
+
+def _has_put_back(first: LogEvent, last: LogEvent, revert: LogEvent, read_value: ReadValue) -> bool:
+    if last.verb in DELETION_VERBS:
+        return revert.verb not in DELETION_VERBS
+    entries = (first.previous_entry, last.entry, revert.entry)
+    versions = [_list_fields(body) for entry in entries if (body := read_object(read_value, entry, first.key))]
+    if len(versions) < len(entries):
+        return False
+    before, after, now = versions
+    changed = [place for place in before | after if before.get(place) != after.get(place)]
+    return all(now.get(place) == before.get(place) for place in changed)
+
+
+def _list_fields(body: Json) -> dict[Place, object]:
+    marks = {name: body["metadata"].get(name) or {} for name in ("labels", "annotations")}
+    return dict(list_values({**_select_content(body), "metadata": marks}))
+
+
+def _select_content(body: Json) -> Json:
+    return {name: value for name, value in body.items() if name not in _NO_CONTENT}
+
+
+def list_damaged_changes(change: Change, others: Iterable[Change], read_value: ReadValue) -> Iterator[Change]:
+    """Yield the later changes in which a custom resource has lost a field that this change's definition lacks.
+
+    The API server drops such a field whenever it stores the resource again, whoever has asked for the write.
+    """
+    definitions = {
+        write.key.removeprefix(DEFINITIONS).decode(errors="replace"): (write.entry, body)
+        for write in change.writes
+        if write.key.startswith(DEFINITIONS) and (body := read_object(read_value, write.entry, write.key))
+    }
+    for other in others if definitions else ():
+        for write in other.writes:
+            entry, definition = definitions.get(kind_of(write.key), (0, None))
+            if definition and write.entry > entry and _was_pruned(write, definition, read_value):
+                yield other
+                break
+
+
+def _was_pruned(write: LogEvent, definition: Json, read_value: ReadValue) -> bool:
+    before, after = (read_object(read_value, entry, write.key) for entry in (write.previous_entry, write.entry))
+    if not (before and after):
+        return False
+    lost = dict(list_values(_select_content(before))).keys() - dict(list_values(after)).keys()
+    versions = field_at(definition, ("spec", "versions")) or ()
+    schemas = [field_at(version, ("schema", "openAPIV3Schema")) for version in versions]
+    return any(not _allows(schema, place) for schema in schemas for place in lost)
+
+
+def _allows(schema: object, place: Place) -> bool:
+    """Return True if the API server keeps a field. Source: apiextensions-apiserver, pkg/apiserver/schema/pruning."""
+    if not place or not isinstance(schema, dict):
+        return True
+    step = place[0]
+    if isinstance(step, int):
+        return _allows(schema.get("items"), place[1:])
+    child = field_at(schema, ("properties", step))
+    if child is None:
+        child = schema.get("additionalProperties")
+    if child is None:
+        return bool(schema.get("x-kubernetes-preserve-unknown-fields") or schema.get("x-kubernetes-embedded-resource"))
+    return _allows(child, place[1:])

@@ -1,0 +1,150 @@
+"""Find the changes that may be parts of the same command as the chosen ones.
+
+etcd's log has no authors, so these rules never join changes. They only say which changes the responder must decide on.
+"""
+
+import bisect
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from runbook.plan.deployment_tools import HELM, KUBECTL, find_tool
+from runbook.revert.changes.change import Change, find_namespace
+from runbook.revert.changes.contents import is_undone, list_damaged_changes
+from runbook.revert.changes.grouping import Grouping
+from runbook.revert.changes.values import ReadValue
+from runbook.revert.merge.marks import RUNBOOK_MANAGER
+from runbook.revert.parcel.helm import parse_record_key
+from runbook.snapshots.etcd_files.format.object_names import kind_of
+from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS
+from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
+
+NEAR_SECONDS = PAUSE_SECONDS
+"""Two changes are near in time if a write of the one is at most so far from a write of the other."""
+KUBECTL_SECONDS = 3
+"""Every team has kubectl, so its writes in different namespaces must be this near."""
+SYNC_SECONDS = 600
+"""The longest wait between two waves of a sync."""
+_INFRASTRUCTURE = ("nodes", "persistentvolumes")
+"""Autoscalers and provisioners delete these at any time."""
+
+
+class RelatedChange(NamedTuple):
+    """``reason`` is a sentence that begins with "it", and has no full stop."""
+
+    change: Change
+    reason: str
+
+
+class _Traits:
+    """What the rules ask about one change. ``writes`` are those of its writes that count."""
+
+    def __init__(self, change: Change, writes: Sequence[LogEvent]) -> None:
+        self.change = change
+        self.tool = find_tool(change.manager) or change.manager
+        self.keys = {write.key for write in writes}
+        self.namespaces = set(map(find_namespace, self.keys))
+        """It has b"" if an object has no namespace."""
+        self.times = sorted({write.time for write in writes})
+        self.is_helm_revision = any(map(parse_record_key, self.keys))
+
+
+class Relations:
+    """The changes of one log, and the rules that relate them."""
+
+    def __init__(self, grouping: Grouping, read_value: ReadValue) -> None:
+        self._read_value = read_value
+        self._reverts = [change for change in grouping.changes if change.manager == RUNBOOK_MANAGER]
+        operators_kinds = {kind_of(write.key) for write in grouping.operator_writes if write.verb == "create"}
+        self._traits = {
+            change: _Traits(change, [write for write in change.writes if not _is_routine(write, operators_kinds)])
+            for change in grouping.changes
+        }
+
+    def find(self, chosen: Sequence[Change], kept: Collection[int], known: Mapping[Change, str]) -> list[RelatedChange]:
+        """Return the changes that are related to the chosen ones, or to a related one, oldest first.
+
+        ``known`` has changes that are related for a reason which the log does not show. The changes with the numbers
+        in ``kept`` are left out, and nothing is related through them. The same holds for what a revert has undone.
+        """
+        reasons: dict[Change, str] = {}
+        members = list(chosen)
+        decided = set(chosen)
+
+        def add(candidates: Iterable[tuple[Change, str]]) -> None:
+            for change, reason in candidates:
+                if change not in decided and change.number not in kept and not self._is_undone(change):
+                    reasons[change] = reason
+                    members.append(change)
+                decided.add(change)
+
+        add(known.items())
+        for member in members:  # the list grows
+            add(self._list_near(self._traits[member]))
+            add(self._list_waves(self._traits[member], members))
+            add(self._list_damaged(member))
+        return [RelatedChange(change, reasons[change]) for change in self._traits if change in reasons]
+
+    def _is_undone(self, change: Change) -> bool:
+        return is_undone(change, self._reverts, self._read_value)
+
+    def _list_near(self, own: _Traits) -> Iterator[tuple[Change, str]]:
+        number = own.change.number
+        for other in self._traits.values():
+            if not _are_near(own.times, other.times, NEAR_SECONDS) or _are_separate_deployments(own, other):
+                continue
+            if not other.tool:
+                if other.namespaces & {b"", *own.namespaces}:
+                    yield other.change, f"its writer is unknown, and it was made at about the time of change {number}"
+            elif other.tool == own.tool and (own.tool != KUBECTL or _may_be_one_kubectl(own, other)):
+                yield other.change, f"it was made by the same tool as change {number}, at about the same time"
+
+    def _list_waves(self, own: _Traits, members: Collection[Change]) -> Iterator[tuple[Change, str]]:
+        """Yield the application's changes in both directions, until an object is repeated: that is another sync."""
+        for tool, name in own.change.applications:
+            if tool == HELM:  # its records mark the end
+                continue
+            parts = [other for other in self._traits.values() if (tool, name) in other.change.applications]
+            place = parts.index(own)
+            for neighbours in (reversed(parts[:place]), parts[place + 1 :]):
+                keys = {key for part in parts if part.change in members for key in part.keys}
+                for other in (other for other in neighbours if other.change not in members):
+                    if keys & other.keys or not _are_near(own.times, other.times, SYNC_SECONDS):
+                        break
+                    keys |= other.keys
+                    yield other.change, f"it belongs to {name}, as change {own.change.number} does, and may be one sync"
+
+    def _list_damaged(self, own: Change) -> Iterator[tuple[Change, str]]:
+        for change in list_damaged_changes(own, self._traits, self._read_value):
+            yield change, f"it has lost fields that change {own.number} has dropped from a CustomResourceDefinition"
+
+
+def _is_routine(write: LogEvent, operators_kinds: Collection[str]) -> bool:
+    """Return True for a deletion that is part of a cluster's ordinary life.
+
+    If the log lacks a deleted object's last version, only the other objects of its kind show an operator's work.
+    """
+    if write.verb not in DELETION_VERBS:
+        return False
+    kind = kind_of(write.key)
+    return kind in _INFRASTRUCTURE or (kind in operators_kinds and not write.previous_entry)
+
+
+def _are_near(times: Sequence[int], other_times: Sequence[int], seconds: int) -> bool:
+    """Return True if two sorted lists have times that are at most so many seconds apart."""
+    return any(
+        bisect.bisect_left(times, time - seconds) < bisect.bisect_right(times, time + seconds) for time in other_times
+    )
+
+
+def _are_separate_deployments(own: _Traits, other: _Traits) -> bool:
+    if own.is_helm_revision and other.is_helm_revision:
+        return True
+    applications, others = own.change.applications, other.change.applications
+    return bool(applications and others) and applications.isdisjoint(others)
+
+
+def _may_be_one_kubectl(own: _Traits, other: _Traits) -> bool:
+    if own.namespaces & other.namespaces:
+        return True
+    is_same_manager = own.change.manager == other.change.manager
+    return is_same_manager and _are_near(sorted(own.change.api_times), sorted(other.change.api_times), KUBECTL_SECONDS)
