@@ -143,7 +143,10 @@ def _judge_comparison(
     if any(host in cluster.hosts for cluster in count.other_clusters):
         was_shown = accepted.uncompared is not None and host in accepted.hosts
         return Evidence.LOSS_ACCEPTED if was_shown else KeepReason.OTHER_CLUSTER
-    if not _find_lost_objects(count).has_objects:
+    lost = _find_lost_objects(count)
+    if lost is None:
+        return KeepReason.UNCOMPARED
+    if not lost.has_objects:
         return Evidence.NOTHING_LOST
     if _has_unaccepted_writes(generation, count, accepted):
         return KeepReason.UNACCEPTED
@@ -166,9 +169,10 @@ def _was_shown(generation: RunHistory, count: LossCount, accepted: Stakes) -> bo
         "" if generation.generation.is_rollback else LossFigures.first_among(generation.findings).compared_with
     )
     was_compared = bool(compared_with) and compared_with == count.member
-    if accepted.loss is None or not (is_only_history or was_compared):
+    lost = _find_lost_objects(count)
+    if lost is None or accepted.loss is None or not (is_only_history or was_compared):
         return False
-    return (had_quorum and accepted.uncompared is None) or not _find_lost_objects(count).exceeds(accepted.loss)
+    return (had_quorum and accepted.uncompared is None) or not lost.exceeds(accepted.loss)
 
 
 def _has_unaccepted_writes(history: RunHistory, count: LossCount, accepted: Stakes) -> bool:
@@ -181,17 +185,20 @@ def _has_unaccepted_writes(history: RunHistory, count: LossCount, accepted: Stak
     return journalled_stakes.latest_stakes(history).has_writes_since(accepted)
 
 
-def _find_lost_objects(count: LossCount) -> Loss:
-    """Return the objects that only the counted data has. An object that the run has brought back is not in it."""
-    found = objects_found(count.amount) or Loss()
-    return Loss(found.created, found.changed)
+def _find_lost_objects(count: LossCount) -> Loss | None:
+    """Return the objects that only the counted data has, or None if they were not counted.
+
+    An object that the run has brought back is not among them.
+    """
+    found = objects_found(count.amount)
+    return None if found is None else Loss(found.created, found.changed)
 
 
 def describe_lost_objects(history: RunHistory) -> list[str]:
     """Return sentences about the objects that exist only in the data which the newest generation has set aside."""
     count = history.set_aside_writes
     loss = _find_lost_objects(count or LossCount())
-    if not (count and loss.has_objects):
+    if not (count and loss and loss.has_objects):
         return []
     sentences = [f"The {history.generation.outgoing_data} data may be the only copy of {loss}."]
     if command := listing_command(count):

@@ -105,6 +105,12 @@ def test_the_disk_of_a_returned_node_is_kept_beside_two_damaged_ones():
     assert find_ground(lines, "m3") is KeepReason.UNACCEPTED
 
 
+@pytest.mark.parametrize("accepted", [pytest.param(SERVING, id="serving"), pytest.param(DEAD, id="dead")])
+def test_a_loss_that_was_not_counted_gives_no_evidence(accepted):
+    uncounted = line("loss", 3, why="the old data cannot be read", member="m1", compared_hosts=list(ALL))
+    assert find_ground(restore(accepted, uncounted), "m1") is KeepReason.UNCOMPARED
+
+
 def test_a_journal_without_a_count_gives_no_evidence():
     assert find_ground(restore(SERVING), "m1") is KeepReason.UNCOMPARED
 
