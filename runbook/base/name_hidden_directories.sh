@@ -2,7 +2,7 @@
 #
 # `name_hidden_directories TAG` sets them. TAG is the run's ID, with `.back-N` for a rollback that restores. Each name is
 # used in etcd's data directory, and in a separate WAL directory. Released versions have left these names on disks, so
-# they never change. model/hidden_directories.py has the names that Python needs.
+# they never change. plan/hidden_directories.py has the names that Python needs.
 : for callers "${discarded_name-}" "${new_wal_name-}" "${old_name-}" "${restored_name-}" "${restoring_name-}"
 : for callers "${kept_marker-}" "${staging_name-}" "${trash_name-}"
 

@@ -1,6 +1,6 @@
 """The options with which a command logs in to hosts when there is no plan."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
 from typing import Any
@@ -95,17 +95,6 @@ class HostArgument(str):
 def find_plan_node(word: str) -> Node | None:
     """Return the node of a host that a plan has named."""
     return word.node if isinstance(word, HostArgument) else None
-
-
-def host_options(hosts: Iterable[str]) -> list[str]:
-    """Return the arguments that name these hosts again."""
-    options: list[tuple[str, ...]] = []
-    for host in hosts:
-        if not isinstance(host, HostArgument):
-            options.append(("--host", host))
-        elif host.typed_option not in options:
-            options.append(host.typed_option)
-    return [argument for option in options for argument in option]
 
 
 def format_destination(host: str, user: str = "", port: int = 0) -> str:

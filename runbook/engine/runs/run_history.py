@@ -222,11 +222,6 @@ class RunHistory:
         return sorted({reference for line in lines for reference in line.get(IGNORED_CHECKS, ())})
 
     @property
-    def procedure_name(self) -> str:
-        """The name of the procedure; ``kubeadm`` if the journal has none."""
-        return str(self.header.get("procedure", "kubeadm"))
-
-    @property
     def repairs(self) -> tuple[Repair, ...]:
         """The repairs of the run's plan; empty for a restore."""
         return repairs_in_header(self.header)

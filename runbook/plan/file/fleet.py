@@ -16,6 +16,8 @@ from runbook.plan.fleet_plan import FleetCluster, FleetSchedule, Inventory
 
 CLUSTERS: KeyPath = (*SPEC, "clusters")
 
+_UNSET = sentinel("_UNSET")
+
 
 class _ClusterDrillView(PlanView):
     """One cluster of an inventory, seen as a drill plan."""
@@ -27,8 +29,7 @@ class _ClusterDrillView(PlanView):
     def origin(self, where: KeyPath) -> KeyPath:
         """Return the cluster's own key if the cluster sets it, or else the common key."""
         cluster_key = (*self._cluster, *where[1:])
-        unset = object()
-        return where if self._inventory.get(cluster_key, unset) is unset else cluster_key
+        return where if self._inventory.get(cluster_key, _UNSET) is _UNSET else cluster_key
 
     def get(self, where: KeyPath, default: Any = None) -> Any:
         return self._inventory.get(self.origin(where), default)

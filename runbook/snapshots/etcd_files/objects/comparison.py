@@ -15,7 +15,7 @@ from runbook.snapshots.etcd_files.objects.key_table import KeyTable, pair_keys
 
 VERBS = ("removed", "added", "changed")
 _REMOVED, _ADDED, _DIFFERENT = b"-", b"+", b"~"
-_ABSENT = object()
+_ABSENT = sentinel("_ABSENT")
 _SENSITIVE = tuple(".".join(path) for path in cleaning.SENSITIVE)
 _NOISE = (*CONSTANTLY_WRITTEN_KEYS, b"/registry/ranges/")
 

@@ -6,7 +6,7 @@
 : from key_names.sh key_names
 : from must.sh must
 : from say.sh "${cap-}"
-: for diagnose/questions.py "${worst-}"
+: for bug_report/questions.py "${worst-}"
 
 manifests=$1
 copies=${2-}

@@ -1,6 +1,6 @@
 # Prints the host's system, user, uptime and memory.
 : from say.sh say
-: for diagnose/questions.py "${worst-}"
+: for bug_report/questions.py "${worst-}"
 
 say uname -a
 say id

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2086 # without a run, * matches all of them
 : from must.sh must
 : from say.sh by_age say
-: for diagnose/questions.py "${worst-}"
+: for bug_report/questions.py "${worst-}"
 
 name=$1 list=$2 earlier=$3 workspace=$4 run=$5
 lines=20000

@@ -2,7 +2,7 @@
 #
 # Arguments: directory of the kubelet's manifests, and that of a run's copies.
 : from say.sh say
-: for diagnose/questions.py "${worst-}"
+: for bug_report/questions.py "${worst-}"
 
 say ls -la -- "$@"
 for dir in "$@"; do

@@ -3,7 +3,7 @@
 # Arguments: workspace, lock, run or "" for the two newest.
 : from must.sh must
 : from say.sh by_age keep say
-: for diagnose/questions.py "${worst-}"
+: for bug_report/questions.py "${worst-}"
 
 workspace=$1 lock=$2 run=$3
 say ls -la -- "$workspace"

@@ -2,7 +2,7 @@
 #
 # Arguments: seconds for each command, bytes of each; the rest is for the script that follows.
 : from must.sh must no_answer
-: for diagnose/questions.py "${worst-}"
+: for bug_report/questions.py "${worst-}"
 
 limit=$1 cap=$2
 shift 2

@@ -9,10 +9,11 @@ import pytest
 from runbook.base.errors import UsageError
 from runbook.hosts import this_machine
 from runbook.hosts.host_argument import parse_targets
-from runbook.plan.login_options import LoginOptions, host_options
+from runbook.plan.login_options import LoginOptions
 from runbook.plan.plan import Ssh, Worker
 from runbook.triage.plan_writing import worker_logins
 from runbook.triage.plan_writing.named_hosts import HostOptions, resolve_hosts
+from runbook.triage.plan_writing.repeating import name_hosts
 
 KUBESPRAY = """\
 # a comment
@@ -82,7 +83,7 @@ def test_each_host_has_its_key_and_kubesprays_bastion(tmp_path):
     words = hosts(tmp_path, {"hosts": text + "[bastion]\nbastion ansible_host=gate ansible_user=u\n"})
     logins = [(t.node.ssh.identity_file, t.node.ssh.jump) for t in parse_targets(words, Ssh())]
     assert logins == [(Path("/a"), "u@gate"), (None, "j:2")]
-    assert host_options(words) == ["--inventory", str(tmp_path / "hosts")]
+    assert {word.typed_option for word in words} == {("--inventory", str(tmp_path / "hosts"))}
 
 
 def test_a_worker_gets_its_own_login(tmp_path):
@@ -94,7 +95,8 @@ def test_a_worker_gets_its_own_login(tmp_path):
 def test_a_machine_that_is_named_already_is_not_added(tmp_path, monkeypatch):
     monkeypatch.setattr(this_machine, "name", lambda: "a")
     words = hosts(tmp_path, {"hosts": "a\nb\nc\n"}, hosts=("u@b",), local=True)
-    assert (words, host_options(words[:2])) == (("a", "u@b", "c"), ["--local", "--host", "u@b"])
+    assert words == ("a", "u@b", "c")
+    assert name_hosts(words) == {"--local": True, "--host": ["u@b"], "--kubeconfig": None}
 
 
 def test_ansible_inventory_reads_the_file_if_it_is_installed(tmp_path, monkeypatch):
@@ -155,7 +157,8 @@ OWN_GROUPS = {"hosts": "[k8s_masters]\na\n[masters]\nsalt\n[etcd]\ne\n[empty]\n"
 def test_a_named_group_takes_the_place_of_the_usual_ones_also_in_the_next_command(tmp_path):
     words = hosts(tmp_path, OWN_GROUPS, inventory_group="k8s_masters")
     assert words == ("a", "e")
-    assert host_options(words) == ["--inventory", str(tmp_path / "hosts"), "--inventory-group", "k8s_masters"]
+    typed = ("--inventory", str(tmp_path / "hosts"), "--inventory-group", "k8s_masters")
+    assert {word.typed_option for word in words} == {typed}
 
 
 @pytest.mark.parametrize("group", ["k8s_master", "empty", ""])

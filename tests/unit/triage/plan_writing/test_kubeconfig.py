@@ -8,8 +8,9 @@ import pytest
 
 from runbook.base.errors import UsageError
 from runbook.hosts import this_machine
-from runbook.plan.login_options import LoginOptions, host_options
+from runbook.plan.login_options import LoginOptions
 from runbook.triage.plan_writing.named_hosts import HostOptions, resolve_hosts
+from runbook.triage.plan_writing.repeating import name_hosts
 
 CONFIG = """\
 current-context: second
@@ -28,7 +29,7 @@ def options(tmp_path, monkeypatch):
         if kubectl:
             (tmp_path / "kubectl").write_text(f"#!/bin/sh\n{kubectl}\n")
             (tmp_path / "kubectl").chmod(0o755)
-        return host_options(resolve_hosts(HostOptions(kubeconfig=tmp_path / "config"), LoginOptions(), print))
+        return name_hosts(resolve_hosts(HostOptions(kubeconfig=tmp_path / "config"), LoginOptions(), print))
 
     monkeypatch.setattr(shutil, "which", partial(shutil.which, path=tmp_path))
     return resolve
@@ -42,12 +43,12 @@ def options(tmp_path, monkeypatch):
     ],
 )
 def test_a_dead_api_server_gives_its_address(options, server, host):
-    assert options(CONFIG % server) == ["--host", host]
+    assert options(CONFIG % server)["--host"] == [host]
 
 
 def test_loopback_is_this_machine_only_on_a_control_plane_and_without_a_tunnel(options, monkeypatch):
     monkeypatch.setattr(this_machine, "is_control_plane", lambda: True)
-    assert options(CONFIG % "https://127.0.0.1:6443") == ["--local"]
+    assert options(CONFIG % "https://127.0.0.1:6443") == {"--local": True, "--host": [], "--kubeconfig": None}
     with pytest.raises(UsageError):
         options(CONFIG % "https://127.0.0.1:16443")
 
@@ -55,11 +56,11 @@ def test_loopback_is_this_machine_only_on_a_control_plane_and_without_a_tunnel(o
 def test_kubectl_lists_the_control_planes(options):
     node = {"metadata": {"name": "cp1", "labels": {"node-role.kubernetes.io/control-plane": ""}}}
     listed = {"kind": "NodeList", "items": [node, {"metadata": {"name": "worker"}}]}
-    assert options(CONFIG % "api", kubectl=f"echo '{json.dumps(listed)}'") == ["--host", "cp1"]
+    assert options(CONFIG % "api", kubectl=f"echo '{json.dumps(listed)}'")["--host"] == ["cp1"]
 
 
 def test_without_kubectl_the_address_of_the_server_is_used(options, capsys):
-    assert options(CONFIG % "cp1:6443", kubectl=None) == ["--host", "cp1"]
+    assert options(CONFIG % "cp1:6443", kubectl=None)["--host"] == ["cp1"]
     assert "kubectl" in capsys.readouterr().out
 
 
