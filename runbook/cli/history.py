@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -102,7 +103,7 @@ def _print_changes(plan: RestorePlan, selection: ChangeFilter, plan_file: Path |
     with contextlib.ExitStack() as stack:
         log_search = LogSearch(plan, selection.since, stack)
         logs = log_search.open_logs()
-        search = ChangeSearch(selection)
+        search = ChangeSearch(replace(selection, since=log_search.since))
         read_keys = use_keys_of_hosts(plan)
         hints = [HINT]
         if output == "json":

@@ -6,6 +6,7 @@ store if it was shipped. The store also has what etcd has purged from the beginn
 
 import contextlib
 import itertools
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -23,7 +24,7 @@ from runbook.plan.plan import RestorePlan
 from runbook.plan.step import RunInputs, Target
 from runbook.snapshots.etcd_files.wal.entries import Entries
 from runbook.snapshots.members.followed.restoring import BaseSnapshot, StoredLog
-from runbook.snapshots.members.recovery.change_log import ChangeLog, Restore
+from runbook.snapshots.members.recovery.change_log import LOOK_BACK_SECONDS, RELATED_SECONDS, ChangeLog, Restore
 from runbook.snapshots.members.recovery.disks import Disk, HostDisk, open_host_disks
 from runbook.snapshots.members.recovery.history import LoggedWrites, read_newest_log
 from runbook.snapshots.members.recovery.kept_history import find_old_data
@@ -53,6 +54,7 @@ class LogSearch:
 
     plan: RestorePlan
     since: float
+    """If this is 0, and the store has only shown how the member's first changes began, it becomes that log's start."""
     stack: contextlib.ExitStack
     revision: int = 0
     """If this is set, the logs reach back to this revision, and not to ``since``."""
@@ -61,7 +63,7 @@ class LogSearch:
     """The member whose log was read."""
 
     def open_logs(self) -> list[ChangeLog]:
-        """Return the newest log of a member, after the earlier logs that are needed. Raises Refused."""
+        """Return one log for each history that is needed, oldest first. The last one is a member's. Raises Refused."""
         enter_lab(self.plan)
         try:
             disks = self.stack.enter_context(open_host_disks(self._members, SSH_WINDOW_SIZE))
@@ -72,15 +74,18 @@ class LogSearch:
         if disk.log and disk.log.why:
             self.problems.append(f"The log of {disk.name} ends early: {disk.log.why}.")
         current = self._open_disk(f"the log of {disk.name}", disk)
-        if self._reaches_back(current):
-            return [current]
         if disk.log and disk.log.restored:
-            return self._add_logs_before_restores(current, disks)
-        return self._add_purged_log(current) if self._has_limit else [current]
+            return [current] if self._reaches_back(current) else self._add_logs_before_restores(current, disks)
+        if current.first_revision <= _FIRST_REVISION or self._reaches_back(current, with_look_back=True):
+            return [current]
+        if self._has_limit:
+            return self._add_purged_log(current)
+        self.since = current.begins_at
+        present = self._add_purged_log(current)[-1]
+        self.since = current.begins_at if present.joined else 0
+        return [present]
 
     def _add_purged_log(self, current: ChangeLog) -> list[ChangeLog]:
-        if current.first_revision <= _FIRST_REVISION:
-            return [current]
         bases, forks = self._list_stored_logs(find_known_forks(self.plan))
         began = max((swap.at for swap in match_old_data(forks, {})), default=0)
         own_bases = [base for base in bases if began <= base.sidecar.taken_at.timestamp()]
@@ -99,13 +104,13 @@ class LogSearch:
                     f"No log has the changes from the restore at {rfc3339(swap.at)} to {rfc3339(oldest.begins_at)}."
                 )
             newest_first[-1] = replace(oldest, restore=Restore(swap.at, swap.fork))
-            if self._reaches_back(newest_first[-1]) or len(newest_first) >= MAX_LOGS:
+            if self._reaches_back(newest_first[-1]) or _count_parts(newest_first) >= MAX_LOGS:
                 break
             began = earlier.at if earlier else 0
             own_bases = [base for base in bases if began <= base.sidecar.taken_at.timestamp() < swap.at]
             old_data = self._open_old_data(swap.old_data) if swap.old_data else []  # it has the very last writes
-            found = self._add_shipped_logs(old_data, began, own_bases, MAX_LOGS - len(newest_first))
-            newest_first += found
+            found = self._add_shipped_logs(old_data, began, own_bases, MAX_LOGS - _count_parts(newest_first))
+            newest_first += [replace(log, is_present=False) for log in found]
             if not found or not (began and found[-1].begins_at <= began + CLOCK_TOLERANCE):
                 break  # an earlier log would hide that changes are missing in between
         return newest_first[::-1]
@@ -118,32 +123,56 @@ class LogSearch:
     def _has_limit(self) -> bool:
         return bool(self.since or self.revision)
 
-    def _reaches_back(self, log: ChangeLog) -> bool:
-        return 0 < log.first_revision <= self.revision or 0 < log.begins_at <= self.since
+    def _reaches_back(self, log: ChangeLog, *, with_look_back: bool = False) -> bool:
+        """Return True if a log has the wanted revision or time, and on request also shows how its changes began."""
+        if not 0 < log.first_revision <= self.revision:
+            return 0 < log.begins_at <= self.since - (LOOK_BACK_SECONDS if with_look_back else 0)
+        if not with_look_back:
+            return True
+        written_at = next((event.time for event in log.events() if event.revision >= self.revision), 0)
+        return not written_at or log.begins_at <= written_at - RELATED_SECONDS - LOOK_BACK_SECONDS
 
     def _add_shipped_logs(
         self, later: Sequence[ChangeLog], began: int, bases: Sequence[BaseSnapshot], limit: int
     ) -> list[ChangeLog]:
-        """Return the logs of the data that has served since the time ``began``, newest first."""
+        """Return the logs of the data that has served since the time ``began``, newest first.
+
+        That is one joined log, unless writes are missing in between.
+        """
         logs = list(later)
         for base in bases:
-            was_lost = bool(logs) and _has_started_anew(logs[-1], base)
-            is_whole = bool(logs) and logs[-1].begins_at <= began + CLOCK_TOLERANCE and not was_lost
-            if is_whole or (logs and self._reaches_back(logs[-1])):
+            if _count_parts(logs) >= (limit if self._has_limit else 1):
                 break
-            if len(logs) >= (limit if self._has_limit else 1):
-                break
-            if logs and base.sidecar.taken_at.timestamp() >= logs[-1].begins_at:
+            oldest = logs[-1] if logs else None
+            was_lost = oldest is not None and _has_started_anew(oldest, base)
+            if oldest and not was_lost and _has_first_write(oldest, base):
                 continue
-            if not (shipped := self._open_shipped_log(base)):
+            is_whole = oldest and oldest.begins_at <= began + CLOCK_TOLERANCE and not was_lost
+            if is_whole or (oldest and self._reaches_back(oldest, with_look_back=not was_lost)):
                 break
-            if was_lost:
-                self.problems.append(
-                    f"etcd started again without its data at {rfc3339(logs[-1].begins_at)}. No log has the changes "
-                    "that had not been shipped by then."
-                )
-            logs.append(replace(shipped, ends_before=logs[-1].first_revision) if logs and not was_lost else shipped)
+            up_to = oldest.writes.first_entry if oldest and not was_lost else math.inf
+            if not (shipped := self._open_shipped_log(base, up_to)):
+                break
+            logs[-1:] = self._join(oldest, shipped, was_lost=was_lost) if oldest else [shipped]
         return logs
+
+    def _join(self, later: ChangeLog, shipped: ChangeLog, *, was_lost: bool) -> list[ChangeLog]:
+        """Return one log if ``later`` continues the shipped log, and otherwise both, newest first."""
+        began = rfc3339(later.begins_at)
+        if was_lost:
+            self.problems.append(
+                f"etcd started again without its data at {began}. No log has the changes that had not been shipped "
+                "by then."
+            )
+        if was_lost or later.writes.contradicts(shipped.writes):
+            return [later, replace(shipped, is_present=False)]
+        shipped = replace(shipped, is_present=later.is_present)
+        if later.writes.leaves_gap_after(shipped.writes):
+            self.problems.append(f"No log has the changes between the end of {shipped.name} and {began}.")
+            return [later, shipped]
+        joined = later.with_earlier(shipped)
+        self.stack.callback(joined.writes.close)
+        return [joined]
 
     def _open_disk(self, name: str, disk: Disk, source: str = "") -> ChangeLog:
         """Return a log with the revision of its first write, and with the time of its first Lease renewal."""
@@ -171,25 +200,37 @@ class LogSearch:
             return [], known
         return [base for base in bases if base.segments], known
 
-    def _open_shipped_log(self, base: BaseSnapshot) -> ChangeLog | None:
+    def _open_shipped_log(self, base: BaseSnapshot, up_to: float) -> ChangeLog | None:
         source = self.plan.snapshot.base or self.plan.snapshot
         sidecar = base.sidecar
         entries = self.stack.enter_context(contextlib.closing(Entries()))
         try:
             selected = selection.SelectedSnapshot(sidecar.name, sidecar)
             keys = load_keys_if_encrypted(source, selected, f"{base.store.url}/{sidecar.name}")
-            fault = StoredLog(base, keys.identities).load_without_snapshot(entries)
+            fault = StoredLog(base, keys.identities).load_without_snapshot(entries, up_to)
         except (SnapshotUnavailable, StoreTrouble, Unsealable, OSError) as error:
             self.problems.append(f"The shipped log of {sidecar.name} could not be read: {error}.")
             return None
         if fault:
             self.problems.append(f"The shipped log of {sidecar.name} ends early: {fault}.")
         taken = int(sidecar.taken_at.timestamp())
-        writes = self.stack.enter_context(contextlib.closing(LoggedWrites.after_snapshot(sidecar.revision, entries)))
+        writes = LoggedWrites.after_snapshot(sidecar.revision, entries, [node.name for node in self.plan.members])
+        self.stack.callback(writes.close)
         url = f"{base.store.url}?latest&name={sidecar.name}"
         return ChangeLog(
             f"the shipped log of {sidecar.name}", writes, taken, sidecar.revision + 1, url, is_shipped=True
         )
+
+
+def _count_parts(logs: Sequence[ChangeLog]) -> int:
+    return sum(len(log.parts) for log in logs)
+
+
+def _has_first_write(log: ChangeLog, base: BaseSnapshot) -> bool:
+    """Return True if a log has the first write after a snapshot, so that the snapshot's shipped log adds nothing."""
+    if log.first_revision:
+        return log.first_revision <= base.sidecar.revision + 1
+    return log.begins_at <= base.sidecar.taken_at.timestamp()
 
 
 def _has_started_anew(log: ChangeLog, base: BaseSnapshot) -> bool:

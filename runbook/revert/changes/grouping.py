@@ -17,14 +17,12 @@ from runbook.revert.changes.releases import Releases, parse_record
 from runbook.revert.changes.values import ReadValue
 from runbook.revert.merge.marks import RUNBOOK_MANAGER
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of
-from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS
+from runbook.snapshots.members.recovery.change_log import LOOK_BACK_SECONDS, PAUSE_SECONDS
 from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
 from runbook.snapshots.members.recovery.moment import NAMESPACES
 
 PERIOD_SECONDS = 600
 """A writer that has not paused during a whole period of the clock begins a new change with each further period."""
-_LOOK_BACK_SECONDS = 2 * PERIOD_SECONDS + 4 * PAUSE_SECONDS
-"""Except for Helm's releases and for deleted namespaces and definitions, no earlier write has a bearing on a change."""
 _REPEAT_SECONDS = 3
 """A tool that writes an object again after a longer time has been started again."""
 _TOOLS_OF_MANY = ("kubectl", HELM)
@@ -50,7 +48,7 @@ def group_changes(events: Iterable[LogEvent], read_value: ReadValue, since: floa
     is_needed = False
     for event in events:
         witness.log_began_at = witness.log_began_at or event.time
-        is_needed = is_needed or event.time >= since - _LOOK_BACK_SECONDS
+        is_needed = is_needed or event.time >= since - LOOK_BACK_SECONDS
         if event.end or not (event.key.startswith(CONSTANTLY_WRITTEN_KEYS) or event.verb == "expire"):
             grouper.take(event, is_needed=is_needed)
     changes = [change for change in grouper.finish() if change.ended_at >= since]

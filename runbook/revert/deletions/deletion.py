@@ -25,7 +25,7 @@ from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.etcd_files.objects.encryption import EncryptionKey
 from runbook.snapshots.etcd_files.objects.index import Index, WantedKeys, label
 from runbook.snapshots.etcd_files.objects.key_table import EntryLocation, KeyTable
-from runbook.snapshots.members.recovery.moment import LEASES, lease_time
+from runbook.snapshots.members.recovery.log_clock import LEASES, lease_time
 
 _CLAIMS = "persistentvolumeclaims"
 _LAST_WRITE_WINS = ("secrets", "configmaps", _CLAIMS, "namespaces")

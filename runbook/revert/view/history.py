@@ -75,9 +75,9 @@ def describe_reach(logs: Sequence[ChangeLog], since: float) -> Iterator[str]:
 
 def describe_earlier_sources(logs: Sequence[ChangeLog]) -> Iterator[str]:
     """Yield the sources that restore a moment from before the members' log."""
-    for log in logs:
-        if log.source:
-            yield f"To go back to a revision in {log.name}, use this source:\n  {log.source}&until=REVISION"
+    for part in (part for log in logs for part in log.parts):
+        if part.source:
+            yield f"To go back to a revision in {part.name}, use this source:\n  {part.source}&until=REVISION"
 
 
 def _format_write(event: LogEvent, number: str, author: str) -> str:
@@ -112,7 +112,7 @@ def format_json(
     rest = {
         "nearest": search.nearest_names(),
         "reaches_back_to": rfc3339(logs[0].begins_at) or None,
-        "logs": [_describe_log(log) for log in logs],
+        "logs": [_describe_log(part) for log in logs for part in log.parts],
         "warnings": list(problems),
     }
     yield f"], {as_json(rest).removeprefix('{')}"

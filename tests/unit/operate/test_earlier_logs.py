@@ -1,4 +1,4 @@
-"""Which logs `history` reads for the data that a restore has replaced."""
+"""Which logs `history` reads besides the member's, and that they become one sequence of writes."""
 
 import contextlib
 from datetime import UTC, datetime
@@ -7,73 +7,147 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.operate.forks import earlier_logs
+from runbook.snapshots.etcd_files.wal.entries import Entries
+from runbook.snapshots.etcd_files.wal.records import NORMAL, RaftEntry
+from runbook.snapshots.members.recovery.history import LoggedWrites
 from tests.support.healthy_cluster import PLAN
+from tests.support.made_log import THEN, MadeLog
 
-TAKEN = 1_800_000_000
-BASE = SimpleNamespace(sidecar=SimpleNamespace(taken_at=datetime.fromtimestamp(TAKEN, UTC), revision=500))
+HOUR = 3600
+FIRST, SECOND, THIRD = 100, 220, 460
+"""The revisions of the bases. The log begins after FIRST, and has two writes a minute."""
+
+
+def make_history(name="configmaps/shop/prices"):
+    log = MadeLog(revision=FIRST)
+    for _ in range(4 * 60):
+        log.write(name, "kubectl-edit")
+        log.wait(60)
+    return log
+
+
+def cut_entries(log, after, last):
+    """Return the entries that have the revisions above ``after``."""
+    entries = Entries()
+    for index in range(after - log.base + 1, last - log.base + 1):
+        entries.add(RaftEntry(index, 1, NORMAL, log.requests[index - 1]))
+    return entries
+
+
+class Logs:
+    """A history of four hours. The store has a base for each of the hours 0, 1 and 3, with logs that overlap."""
+
+    def __init__(self, monkeypatch, stack):
+        self.monkeypatch, self.stack = monkeypatch, stack
+        self.history = self.shipped = make_history()
+        self.ends = {FIRST: SECOND + 5, SECOND: THIRD + 5, THIRD: self.history.revision}
+
+    def open(self, *, purged=340, restored_at=0, since=0, revision=0):
+        """The member's log has the revisions above ``purged``: by default, the last two hours."""
+        entries = cut_entries(self.history, purged, self.history.revision)
+        writes = LoggedWrites(entries, entries.last, {entries.last: self.history.revision})
+        disk = SimpleNamespace(name="m1", log=SimpleNamespace(why="", restored=False))
+        bases = [self._make_base(base) for base in sorted(self.ends, reverse=True)]
+        swaps = [earlier_logs.ReplacedData(restored_at)] if restored_at else []
+        replacements = {
+            "open_host_disks": lambda *_: contextlib.nullcontext([disk]),
+            "read_newest_log": lambda *_: disk,
+            "find_known_forks": lambda _: None,
+            "match_old_data": lambda *_: swaps,
+            "list_stored_bases": lambda *_: (bases, None),
+            "load_keys_if_encrypted": lambda *_: SimpleNamespace(identities=[]),
+        }
+        for name, replacement in replacements.items():
+            self.monkeypatch.setattr(earlier_logs, name, replacement)
+        self.monkeypatch.setattr(LoggedWrites, "of_disk", lambda _: writes)
+        self.monkeypatch.setattr(earlier_logs.StoredLog, "load_without_snapshot", self._make_loader())
+        self.search = earlier_logs.LogSearch(PLAN, since, self.stack, revision)
+        return self.search.open_logs()
+
+    def _make_base(self, revision):
+        taken_at = datetime.fromtimestamp(THEN + (revision - FIRST) * 30, UTC)
+        sidecar = SimpleNamespace(name=str(revision), taken_at=taken_at, revision=revision)
+        return SimpleNamespace(sidecar=sidecar, segments=["one"], store=SimpleNamespace(url="s3://store"))
+
+    def _make_loader(self):
+        def load(stored, entries, _):
+            base = stored.base.sidecar.revision
+            for index, data in cut_entries(self.shipped, base, self.ends[base]).between(0, 1000):
+                entries.add(RaftEntry(index, 0, NORMAL, data))
+            return ""
+
+        return load
+
+
+@pytest.fixture
+def logs(monkeypatch):
+    with contextlib.ExitStack() as stack:
+        yield Logs(monkeypatch, stack)
 
 
 @pytest.mark.parametrize(
-    ("first_old_revision", "shipped_revisions", "problem_count"),
+    ("circumstances", "first_revisions"),
     [
-        pytest.param(503, [501, 502], 0, id="the old data continues the shipped log"),
-        pytest.param(2, [501, 502, 503], 1, id="the old data is of a cluster that started empty"),
+        pytest.param({"since": THEN + 3 * HOUR}, [341], id="the member's log reaches back"),
+        pytest.param({"revision": 440}, [341], id="it reaches back to a revision"),
+        pytest.param({"since": THEN + 2 * HOUR + 60}, [221, 341], id="a change may have begun before it"),
+        pytest.param({"revision": 345}, [221, 341], id="the change of a revision may have begun before it"),
+        pytest.param({}, [221, 341], id="without a limit"),
+        pytest.param({"since": THEN + HOUR + 1800}, [221, 341], id="a time in the newest shipped log"),
+        pytest.param({"revision": 150}, [101, 221, 341], id="a revision in an earlier one"),
+        pytest.param({"since": THEN, "restored_at": THEN + 600}, [221, 341], id="not the data before a restore"),
     ],
 )
-def test_the_shipped_log_fills_in_what_the_old_data_lacks(
-    monkeypatch, first_old_revision, shipped_revisions, problem_count
-):
-    old = earlier_logs.ChangeLog("old", iter(()), TAKEN + 3600, first_old_revision)
-    events = (SimpleNamespace(revision=revision, time=TAKEN) for revision in (501, 502, 503))
-    search = earlier_logs.LogSearch(PLAN, TAKEN - 60, contextlib.ExitStack())
-    monkeypatch.setattr(search, "_open_shipped_log", lambda _: earlier_logs.ChangeLog("shipped", events, TAKEN, 501))
-    _, shipped = search._add_shipped_logs([old], 0, [BASE], 5)
-    assert [event.revision for event in shipped.events()] == shipped_revisions
-    assert len(search.problems) == problem_count
+def test_the_store_has_what_etcd_has_purged_from_its_log(logs, circumstances, first_revisions):
+    (log,) = logs.open(**circumstances)
+    assert [part.first_revision for part in log.parts] == first_revisions
 
 
-def make_base(taken_at, revision):
-    return SimpleNamespace(sidecar=SimpleNamespace(taken_at=datetime.fromtimestamp(taken_at, UTC), revision=revision))
+def test_without_a_limit_only_the_time_of_the_members_log_is_wanted(logs):
+    (log,) = logs.open()
+    assert logs.search.since == log.parts[-1].begins_at
 
 
-def open_logs_of_purged_member(monkeypatch, *, first_revision=700, restored_at=0, since=0, revision=0):
-    """The member's log begins two hours after TAKEN. The store has a base for TAKEN, and one for each later hour."""
-    bases = [make_base(TAKEN + hours * 3600, 500 + hours * 100) for hours in (3, 1, 0)]
-    disk = SimpleNamespace(name="m1", log=SimpleNamespace(why="", restored=False))
-    current = earlier_logs.ChangeLog("member", iter(()), TAKEN + 7200, first_revision)
-
-    def open_shipped_log(base):
-        taken_at, last = int(base.sidecar.taken_at.timestamp()), base.sidecar.revision
-        return earlier_logs.ChangeLog(f"after {last}", iter(()), taken_at, last + 1, is_shipped=True)
-
-    swaps = [earlier_logs.ReplacedData(restored_at)] if restored_at else []
-    monkeypatch.setattr(earlier_logs, "open_host_disks", lambda *_: contextlib.nullcontext([disk]))
-    monkeypatch.setattr(earlier_logs, "read_newest_log", lambda _: disk)
-    monkeypatch.setattr(earlier_logs, "find_known_forks", lambda _: None)
-    monkeypatch.setattr(earlier_logs, "match_old_data", lambda *_: swaps)
-    search = earlier_logs.LogSearch(PLAN, since, contextlib.ExitStack(), revision)
-    monkeypatch.setattr(search, "_open_disk", lambda *_: current)
-    monkeypatch.setattr(search, "_list_stored_logs", lambda forks: (bases, forks))
-    monkeypatch.setattr(search, "_open_shipped_log", open_shipped_log)
-    return search.open_logs()
+def test_joined_logs_have_the_writes_of_a_log_that_was_never_cut(logs):
+    (log,) = logs.open(since=THEN)
+    with contextlib.closing(logs.history.open()) as whole:
+        assert list(log.events()) == list(whole)
+        assert all(
+            log.writes.read_value(event.entry, event.key) == whole.read_value(event.entry, event.key) for event in whole
+        )
+    assert log.is_present
+    assert not logs.search.problems
 
 
 @pytest.mark.parametrize(
-    ("circumstances", "names"),
-    [
-        pytest.param({}, ["member"], id="without a limit"),
-        pytest.param({"since": TAKEN + 7200}, ["member"], id="the member's log reaches back"),
-        pytest.param({"since": TAKEN + 4000}, ["after 600", "member"], id="a time in the newest shipped log"),
-        pytest.param({"revision": 550}, ["after 500", "after 600", "member"], id="a revision in an earlier one"),
-        pytest.param({"since": TAKEN, "first_revision": 2}, ["member"], id="the log has etcd's first write"),
-        pytest.param(
-            {"since": TAKEN, "restored_at": TAKEN + 600}, ["after 600", "member"], id="not the data before a restore"
-        ),
-    ],
+    ("revision", "source"), [(220, "s3://store?latest&name=100"), (221, "s3://store?latest&name=220"), (341, "")]
 )
-def test_the_store_has_what_etcd_has_purged_from_its_log(monkeypatch, circumstances, names):
-    assert [log.name for log in open_logs_of_purged_member(monkeypatch, **circumstances)] == names
+def test_a_joined_log_knows_the_source_of_each_write(logs, revision, source):
+    (log,) = logs.open(since=THEN)
+    assert log.find_source(revision) == source
 
 
-def test_each_shipped_log_ends_where_the_next_log_begins(monkeypatch):
-    assert [log.ends_before for log in open_logs_of_purged_member(monkeypatch, since=TAKEN)] == [601, 700, 0]
+def test_logs_stay_apart_where_writes_were_not_shipped(logs):
+    logs.ends[SECOND] = 300
+    earlier, later = logs.open(since=THEN)
+    assert [event.revision for event in earlier.events()] == list(range(101, 301))
+    assert later.first_revision == 341
+    assert earlier.is_present
+    assert len(logs.search.problems) == 1
+
+
+def test_a_shipped_log_with_other_requests_is_of_another_history(logs):
+    logs.shipped = make_history("configmaps/shop/banner")
+    logs.ends[SECOND] = 342
+    earlier, later = logs.open(since=THEN)
+    assert not earlier.is_present
+    assert later.is_present
+
+
+def test_the_shipped_log_is_not_joined_to_that_of_an_etcd_that_started_empty(logs):
+    logs.history = MadeLog(now=THEN + 5 * HOUR, revision=5)
+    earlier, later = logs.open(purged=5, since=THEN + 3 * HOUR + 1800)
+    assert earlier.first_revision == THIRD + 1
+    assert not earlier.is_present
+    assert later.first_revision == 6
+    assert len(logs.search.problems) == 1

@@ -15,7 +15,8 @@ from runbook.snapshots.etcd_files.format.protobuf import parse_uid_and_creation
 from runbook.snapshots.members.recovery import as_copy
 from runbook.snapshots.members.recovery.disks import Disk
 from runbook.snapshots.members.recovery.keyspace import Keyspace
-from runbook.snapshots.members.recovery.moment import lease_time, rfc3339
+from runbook.snapshots.members.recovery.log_clock import lease_time
+from runbook.snapshots.members.recovery.moment import rfc3339
 from runbook.snapshots.members.recovery.note_texts import printable_names
 from runbook.snapshots.members.remote_reader import Unreadable
 

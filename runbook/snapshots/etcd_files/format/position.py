@@ -39,6 +39,11 @@ class Position:
     removed: frozenset[int] = frozenset()
     series: str = ""
 
+    @property
+    def member_names(self) -> list[str]:
+        """The names of the members that have started."""
+        return [peer.name for peer in self.members.values() if peer.name]
+
 
 def position_of(database: Database) -> Position:
     """Read the database's applied index, term, revisions, members and version. Raises NotBolt if it is corrupt."""

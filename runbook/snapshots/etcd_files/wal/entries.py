@@ -4,6 +4,7 @@ import contextlib
 import os
 from array import array
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import IO
 
 from runbook.base import scratch
@@ -69,3 +70,41 @@ class Entries:
         if self._file:
             with contextlib.suppress(OSError):  # a write to a full disk is tried once more
                 self._file.close()
+
+
+@dataclass(frozen=True)
+class JoinedEntries:
+    """The entries of two logs of one history. ``later`` begins inside ``earlier``, or directly after it."""
+
+    earlier: Entries | JoinedEntries
+    later: Entries | JoinedEntries
+
+    @property
+    def first(self) -> int:
+        """The index of the first entry."""
+        return min(self.earlier.first, self.later.first)
+
+    @property
+    def last(self) -> int:
+        """The index of the last entry."""
+        return self.later.last
+
+    def between(self, after: int, last: int) -> Iterator[tuple[int, bytes]]:
+        """Yield index and data of the entries above ``after``, up to ``last``."""
+        yield from self.earlier.between(after, min(last, self.later.first - 1))
+        yield from self.later.between(after, last)
+
+    def at(self, index: int) -> bytes:
+        """Return the data of an entry; b"" if there is none."""
+        return (self.earlier if index < self.later.first else self.later).at(index)
+
+
+def have_same_overlap(earlier: Entries | JoinedEntries, later: Entries | JoinedEntries, committed: int) -> bool:
+    """Return False if the last request up to the entry ``committed`` that both logs have is a different one.
+
+    Each request has an ID of its own, and Raft logs that agree in one entry agree in all entries before it.
+    """
+    for index in range(min(earlier.last, later.last, committed), max(earlier.first, later.first) - 1, -1):
+        if (one := earlier.at(index)) and (other := later.at(index)):
+            return one == other
+    return True

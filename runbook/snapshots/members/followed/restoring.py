@@ -1,6 +1,7 @@
 """Choose the base for a moment, verify its followed log, and build the snapshot. No host is needed."""
 
 import contextlib
+import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
@@ -680,8 +681,11 @@ class StoredLog:
             return Refused(message, reference="later-release")
         return Refused(message, reference="followed-log-broken")
 
-    def load(self, index: int, entries: Entries) -> str:
-        """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
+    def load(self, index: int, entries: Entries, up_to: float = math.inf) -> str:
+        """Add the entries after ``index``. Return what is wrong with the first bad segment, or "".
+
+        The segment that has the entry ``up_to`` is the last one that is read.
+        """
         sidecar = self.base.sidecar
         self.end, good_segments = int(sidecar.taken_at.timestamp()), 0
         self._clock = [(sidecar.revision, self.end)]
@@ -694,6 +698,8 @@ class StoredLog:
                     entries.add(records.RaftEntry(number, 0, records.NORMAL, entry))
                 index, self.end, good_segments = next_segment.header.last, next_segment.header.at, good_segments + 1
                 self._clock.append((next_segment.header.revision, self.end))
+                if index >= up_to:
+                    break
         except Unsealable as error:
             self.has_later_format = isinstance(error, segment.LaterSegment)
             name = segment_name(sidecar.name, good_segments)
@@ -701,10 +707,10 @@ class StoredLog:
             return f"{self.base.store.url}/{name} {error}"
         return ""
 
-    def load_without_snapshot(self, entries: Entries) -> str:
+    def load_without_snapshot(self, entries: Entries, up_to: float = math.inf) -> str:
         """Do as :meth:`load`, from where the first segment begins. Raises Unsealable if that segment is bad."""
         first = segment.read(self.base.store, segment_name(self.base.sidecar.name, 0))
-        return self.load(first.header.last - len(list(first.entries(self.identities))), entries)
+        return self.load(first.header.last - len(list(first.entries(self.identities))), entries, up_to)
 
     def _ends_before(self, snapshot: catalogue.CatalogueItem) -> bool:
         taken = time_in_name(snapshot.name)

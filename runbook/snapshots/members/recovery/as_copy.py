@@ -16,7 +16,7 @@ from runbook.snapshots.etcd_files.wal import requests
 from runbook.snapshots.members.recovery.disks import Disk
 from runbook.snapshots.members.recovery.history import read_events
 from runbook.snapshots.members.recovery.keyspace import Keyspace
-from runbook.snapshots.members.recovery.moment import LEASES, lease_time
+from runbook.snapshots.members.recovery.log_clock import LEASES, lease_time
 from runbook.snapshots.members.recovery.rebuild import LogToApply, open_database, refusing_damage, replay
 from runbook.snapshots.members.remote_reader import Unreadable
 from runbook.snapshots.sources.copies.copy import (

@@ -1,14 +1,22 @@
-"""One of the logs in which changes are found: a member's, that of a run's old data, or a shipped one."""
+"""The writes of one history, in which changes are found: from a member's log, a run's old data, and shipped logs."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from runbook.plan.fork import Fork
 from runbook.snapshots.members.recovery.history import LogEvent, LoggedWrites
 from runbook.snapshots.members.recovery.moment import rfc3339
 
 PAUSE_SECONDS = 15
-"""A longer pause ends a change. The log's clock is the Leases, of which a node renews one in ten seconds."""
+"""A longer pause ends a change. The log's clock is the Leases, of which an API server renews one in ten seconds."""
+LOOK_BACK_SECONDS = 1260
+"""The logs reach back this far before the wanted time, so that they show how each change has begun.
+
+That is two of the periods after which a writer begins a new change, and four pauses. Except for Helm's releases and for
+deleted namespaces and definitions, no earlier write has a bearing on a change.
+"""
+RELATED_SECONDS = 630
+"""The changes in this time before a wanted revision are needed too, because they may be related to its change."""
 
 
 @dataclass(frozen=True)
@@ -24,7 +32,10 @@ class Restore:
 
 @dataclass(frozen=True)
 class ChangeLog:
-    """Times are in seconds since 1970. They and ``first_revision`` are 0 if unknown."""
+    """One log, or several that continue each other.
+
+    Times are in seconds since 1970. They and ``first_revision`` are 0 if unknown.
+    """
 
     name: str
     writes: LoggedWrites
@@ -32,20 +43,39 @@ class ChangeLog:
     """The time for the writes before the first Lease renewal."""
     first_revision: int = 0
     source: str = ""
-    """Unless this is the members' present log: the source that takes an ``until=`` in it."""
+    """Unless this ends with the members' present log: the source that takes an ``until=`` in its newest part."""
     restore: Restore | None = None
     is_shipped: bool = False
-    ends_before: int = 0
-    """The revision from which the next log of the same data has the writes too; 0 if none has."""
+    """Whether the first writes are from the store."""
+    is_present: bool = True
+    """Whether the writes belong to the data that etcd serves now."""
+    joined: tuple[ChangeLog, ...] = ()
+
+    @property
+    def parts(self) -> tuple[ChangeLog, ...]:
+        """The single logs, oldest first. The first one has the ``restore``."""
+        return (replace(self.joined[0], restore=self.restore), *self.joined[1:]) if self.joined else (self,)
 
     @property
     def begins_at(self) -> int:
         """How far back the log reaches."""
         return self.restore.at if self.restore else self.first_time
 
+    def find_source(self, revision: int) -> str:
+        """Return the source whose log has the write with this revision; "" if that is the members' present log."""
+        return next((part for part in self.parts[::-1] if 0 < part.first_revision <= revision), self.parts[0]).source
+
+    def with_earlier(self, earlier: ChangeLog) -> ChangeLog:
+        """Return one log that begins with the writes of another. The caller must close its ``writes``."""
+        return replace(
+            earlier,
+            name=f"{earlier.name}, then {self.name}",
+            writes=self.writes.with_earlier(earlier.writes),
+            source=self.source,
+            joined=(*earlier.parts, *self.parts),
+        )
+
     def events(self) -> Iterator[LogEvent]:
         """Yield the writes, oldest first."""
         for event in self.writes:
-            if 0 < self.ends_before <= event.revision:
-                return
             yield event if event.time else event._replace(time=self.first_time or self.begins_at)

@@ -9,7 +9,7 @@ counted from the nearest known one, and are exact if no guess in between can be 
 import contextlib
 import itertools
 import sqlite3
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
@@ -17,9 +17,9 @@ from typing import NamedTuple
 from runbook.base.errors import Refused
 from runbook.snapshots.etcd_files.format.protobuf import is_terminating
 from runbook.snapshots.etcd_files.wal import requests as pb
-from runbook.snapshots.etcd_files.wal.entries import Entries
+from runbook.snapshots.etcd_files.wal.entries import Entries, JoinedEntries, have_same_overlap
 from runbook.snapshots.members.recovery.disks import Disk
-from runbook.snapshots.members.recovery.moment import lease_time
+from runbook.snapshots.members.recovery.log_clock import LogClock
 
 DELETION_VERBS = ("delete", "delete-range", "terminate")
 _TABLES = """
@@ -41,7 +41,7 @@ _MALFORMED = (IndexError, ValueError, TypeError, AttributeError, RecursionError)
 
 
 class LogEvent(NamedTuple):
-    """One write. ``time`` is that of the last Lease renewal before it, in seconds since 1970; ``size`` is in bytes.
+    """One write. ``time`` is that of the :class:`LogClock`, in seconds since 1970; ``size`` is in bytes.
 
     ``time`` and ``revision`` are 0 if unknown. ``end`` is the end of a deleted range.
     """
@@ -71,13 +71,21 @@ def read_newest_log(disks: Sequence[Disk]) -> Disk:
 class LoggedWrites:
     """The writes in a log up to the entry ``last``. They can be listed repeatedly, and their values are read on demand.
 
-    ``known_revisions`` has the revision after some of the entries, by their index.
+    ``known_revisions`` has the revision after some of the entries, by their index. ``members`` has the names of
+    etcd's members, for the :class:`LogClock`.
     """
 
-    def __init__(self, entries: Entries, last: int, known_revisions: Mapping[int, int]) -> None:
+    def __init__(
+        self,
+        entries: Entries | JoinedEntries,
+        last: int,
+        known_revisions: Mapping[int, int],
+        members: Collection[str] = (),
+    ) -> None:
         self._entries = entries
         self._last = last
         self._known_revisions = known_revisions
+        self._members = members
         self._stack = contextlib.ExitStack()
 
     @classmethod
@@ -87,12 +95,35 @@ class LoggedWrites:
         ``uncertain``: also those at its end, which may have been acknowledged although their commit is not on record.
         """
         last = max(disk.applied, disk.log.known_commit if disk.log else 0, disk.entries.last if uncertain else 0)
-        return cls(disk.entries, last, {disk.applied: disk.revision} if disk.is_position_consistent else {})
+        known_revisions = {disk.applied: disk.revision} if disk.is_position_consistent else {}
+        return cls(disk.entries, last, known_revisions, disk.position.member_names)
 
     @classmethod
-    def after_snapshot(cls, revision: int, entries: Entries) -> LoggedWrites:
+    def after_snapshot(cls, revision: int, entries: Entries, members: Collection[str]) -> LoggedWrites:
         """Return the writes in a shipped log, which continues a snapshot with this revision."""
-        return cls(entries, entries.last, {entries.first - 1: revision})
+        return cls(entries, entries.last, {entries.first - 1: revision}, members)
+
+    @property
+    def first_entry(self) -> int:
+        """The index of the log's first entry."""
+        return self._entries.first
+
+    def leaves_gap_after(self, earlier: LoggedWrites) -> bool:
+        """Return True if entries are missing between another log and this one."""
+        return earlier._last + 1 < self.first_entry
+
+    def contradicts(self, earlier: LoggedWrites) -> bool:
+        """Return True if another log has a different request at the same index, so that it is of another history."""
+        return not have_same_overlap(earlier._entries, self._entries, min(earlier._last, self._last))
+
+    def with_earlier(self, earlier: LoggedWrites) -> LoggedWrites:
+        """Return the writes of both logs as one sequence. This log must continue the earlier one."""
+        return LoggedWrites(
+            JoinedEntries(earlier._entries, self._entries),
+            self._last,
+            {**earlier._known_revisions, **self._known_revisions},
+            {*earlier._members, *self._members},
+        )
 
     def __iter__(self) -> Iterator[LogEvent]:
         return _number_events(self._db)
@@ -113,7 +144,7 @@ class LoggedWrites:
     def _db(self) -> sqlite3.Connection:
         db = self._stack.enter_context(contextlib.closing(sqlite3.connect("")))  # an unnamed temporary file
         db.executescript(_TABLES)
-        tracker = _Tracker(db)
+        tracker = _Tracker(db, LogClock(self._members))
         before_first = (self._entries.first - 1, b"")
         for index, data in itertools.chain([before_first], self._entries.between(0, self._last)):
             tracker.entry = index
@@ -151,11 +182,11 @@ def read_events_of_excerpt(entries: Sequence[ExcerptEntry], revisions: Mapping[i
     """
     with contextlib.closing(sqlite3.connect(":memory:")) as db:
         db.executescript(_TABLES)
-        tracker, lasting = _Tracker(db), -1
+        tracker, lasting = _Tracker(db, LogClock(())), -1
         for entry in entries:
             tracker.left_out(entry.lasting - lasting)
             tracker.writes = tracker.guesses = entry.writes
-            tracker.time, lasting = entry.time, entry.lasting
+            tracker.clock.time, lasting = entry.time, entry.lasting
             tracker.take(entry.data)
         for write, revision in revisions.items():
             tracker.hint(write, write, revision)
@@ -237,9 +268,10 @@ _UNKNOWN_KEY = _KeyState()
 class _Tracker:
     """What the requests so far show about each key."""
 
-    def __init__(self, db: sqlite3.Connection) -> None:
+    def __init__(self, db: sqlite3.Connection, clock: LogClock) -> None:
         self.db = db
-        self.entry = self.writes = self.guesses = self.time = 0
+        self.clock = clock
+        self.entry = self.writes = self.guesses = 0
         self.guessed = False
         self.granted: set[int] = set()
         self.alarms: set[tuple[int, int]] = set()
@@ -328,12 +360,19 @@ class _Tracker:
 
     def _put(self, request: pb.Message) -> bool:
         key, value = request.get(pb.KEY, b""), request.get(pb.VALUE, b"")
-        self.time = lease_time(key, value) or self.time
+        self._set_clock(key, value)
         known = self._look_up_key(key)
         existed = self.compared[key][1] if key in self.compared else known.alive
         self._add_event(_name_put(value, existed), key, size=len(value), previous_entry=known.entry)
         self._remember(key, known, True, request.get(pb.LEASE, 0))
         return True
+
+    def _set_clock(self, key: bytes, value: bytes) -> None:
+        had_other_clock = self.clock.time and not self.clock.is_of_control_plane
+        self.clock.take(key, value)
+        if had_other_clock and self.clock.is_of_control_plane:
+            self._save_events()
+            self.db.execute("UPDATE events SET time = 0")
 
     def _delete(self, request: pb.Message) -> bool:
         start, end = request.get(pb.KEY, b""), request.get(pb.END, b"")
@@ -366,7 +405,8 @@ class _Tracker:
         self._remember(key, known, False)
 
     def _add_event(self, verb: str, key: bytes, end: bytes = b"", size: int = 0, previous_entry: int = 0) -> None:
-        row = (self.writes + 1, self.guesses, self.guessed, self.time, verb, key, end, size, self.entry, previous_entry)
+        time = self.clock.time
+        row = (self.writes + 1, self.guesses, self.guessed, time, verb, key, end, size, self.entry, previous_entry)
         self._unsaved_events.append(row)
 
     def _remember(self, key: bytes, known: _KeyState, alive: bool, lease: int = 0) -> None:

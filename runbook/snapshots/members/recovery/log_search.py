@@ -8,7 +8,7 @@ from runbook.base.shell import load
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.snapshots.members.recovery import history
 from runbook.snapshots.members.recovery.disks import HostDisk
-from runbook.snapshots.members.recovery.moment import lease_time
+from runbook.snapshots.members.recovery.log_clock import control_plane_leases, lease_time
 from runbook.snapshots.members.remote_reader import command
 from runbook.snapshots.stores.copying.wire import CannotSend
 
@@ -29,6 +29,7 @@ def search_events(
         "put": put,
         "deleted": deleted,
         "restless": [key.decode() for key in CONSTANTLY_WRITTEN_KEYS],
+        "clocks": control_plane_leases(disk.position.member_names).pattern.decode(),
         "counted": counted,
         "last": max(disk.applied, disk.log.known_commit if disk.log else 0),
         "applied": disk.applied if disk.is_position_consistent else 0,

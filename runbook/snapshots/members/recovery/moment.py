@@ -14,20 +14,15 @@ from runbook.plan.recovery_report import RecoveryReport
 from runbook.plan.recovery_url import BEFORE_DELETE, parse_deleted_object
 from runbook.plan.times import parse_time
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, matches, namespace_of
-from runbook.snapshots.etcd_files.format.protobuf import is_terminating, parse_renew_time
+from runbook.snapshots.etcd_files.format.position import position_of
+from runbook.snapshots.etcd_files.format.protobuf import is_terminating
 from runbook.snapshots.etcd_files.format.similar_names import find_similar
 from runbook.snapshots.members.recovery import encrypted_deletion
 from runbook.snapshots.members.recovery.keyspace import ENCRYPTED, KeyChange, Keyspace
+from runbook.snapshots.members.recovery.log_clock import LEASES, control_plane_leases, lease_time
 
-LEASES, NAMESPACES = b"/registry/leases/", encrypted_deletion.NAMESPACES
-_YEAR_3000 = 32_503_680_000
+NAMESPACES = encrypted_deletion.NAMESPACES
 _USE_AN_OLDER_SNAPSHOT = "if the accident was that close, use an older snapshot"
-
-
-def lease_time(key: bytes, value: bytes) -> int:
-    """Return when a Lease was renewed, in seconds since 1970; 0 for other keys. A log has no other clock."""
-    seconds = int(parse_renew_time(value)) if key.startswith(LEASES) else 0
-    return seconds if 0 < seconds < _YEAR_3000 else 0
 
 
 def rfc3339(seconds: int) -> str:
@@ -80,14 +75,24 @@ class RevisionWindow:
 
 
 def find_window(keyspace: Keyspace, first: int, shipped: ShippedTimes) -> RevisionWindow:
-    """Return the window from the revision ``first`` to the end."""
-    clock = []
+    """Return the window from the revision ``first`` to the end.
+
+    Its clock has the control plane's Leases. It has the others only if the control plane has renewed none in it.
+    """
+    of_control_plane = control_plane_leases(position_of(keyspace.database).member_names)
+    clock: list[tuple[int, int]] = []
+    any_clock: list[tuple[int, int]] = []
     for change in keyspace.newest_first():
-        if change.key.startswith(LEASES) and (renewed_at := lease_time(change.key, change.parse().value)):
+        if not change.key.startswith(LEASES) or not (renewed_at := lease_time(change.key, change.parse().value)):
+            continue
+        if not any_clock or any_clock[-1][0] > first:
+            any_clock.append((change.revision, renewed_at))
+        if of_control_plane.fullmatch(change.key):
             clock.append((change.revision, renewed_at))
             if change.revision <= first:
                 break
-    return RevisionWindow(first, keyspace.revision, tuple(reversed(clock)), shipped)
+    is_silent = not clock or clock[0][0] <= first < any_clock[0][0]
+    return RevisionWindow(first, keyspace.revision, tuple(reversed(any_clock if is_silent else clock)), shipped)
 
 
 def find_revision(

@@ -174,7 +174,7 @@ def _note_moment(
         saw = "no member and no client confirms the revisions after the snapshot"
         report.add_note("unconfirmed", saw, "make sure that the cluster was not set up anew after the snapshot")
     if window.skew > MAX_CLOCK_SKEW:
-        saw = f"the nodes' clocks differ by {window.skew} s; until=TIME goes by the fastest one"
+        saw = f"the control plane's clocks differ by {window.skew} s; until=TIME goes by the fastest one"
         report.add_note("skew", saw, "to be exact, take a revision from `runbook history`", seconds=window.skew)
     if recovery.until:
         report.add_note("window", f"this source can restore {window}", first=window.first, last=window.last)

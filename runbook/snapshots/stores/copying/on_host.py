@@ -194,8 +194,11 @@ class Excerpt:
         self.keys = {name: tuple(key.encode() for key in order[name]) for name in ("put", "deleted", "restless")}
         self.entries: list[list[Any]] = []
         self.writes = self.lasting = 0
-        self.renewal = (0, b"", b"")
-        """Number, key and value of the last write to a Lease."""
+        self.renewal = 0
+        """The number of the last write to a Lease."""
+        self.clocks = re.compile(order["clocks"].encode())
+        self.clock = (b"", b"")
+        """Key and value of the last write to one of the control plane's Leases; to any Lease until there is one."""
         self.leases: dict[bytes, tuple[int, int]] = {}
         self.revisions: dict[int, int] = {}
         """By the number of a write. The next renewal of a Lease shows the revision of the one before."""
@@ -212,8 +215,8 @@ class Excerpt:
             self._change_alarms(request)
         may_write = (request.writes or request.kind == REVOKE) and not self._is_refused(request)
         if request.kind == ALARM or any(self._matters(*write) for write in request.writes):
-            self.entries.append(["entry", request.index, self.writes, self.lasting, request.data, *self.renewal[1:]])
-            self.revisions.setdefault(self.renewal[0], 0)
+            self.entries.append(["entry", request.index, self.writes, self.lasting, request.data, *self.clock])
+            self.revisions.setdefault(self.renewal, 0)
             if may_write:
                 self.writes += 1
         elif may_write:
@@ -247,7 +250,9 @@ class Excerpt:
                 if before and (before in self.revisions or not any(self.revisions.values())):
                     self.revisions[before] = self.revisions.get(before) or request.compared
                 self.leases[key] = (self.writes + 1, request.compared)
-                self.renewal = (self.writes + 1, key, value)
+                self.renewal = self.writes + 1
+                if self.clocks.fullmatch(key) or not self.clocks.fullmatch(self.clock[0]):
+                    self.clock = (key, value)
             elif not key.startswith(self.keys["restless"]):
                 self.lasting += 1
         self.writes += 1

@@ -146,7 +146,7 @@ def test_the_history_finds_the_deletion(story: Story) -> None:
     )
     assert len(deleted) == 5
     assert [e.verb for e in filter(ChangeFilter(parse_object("ns/payments")), found)] == ["put", "terminate", "delete"]
-    assert list(filter(ChangeFilter(since=first.time, deleted=True), found)) == deleted[:2]
+    assert list(filter(ChangeFilter(since=first.time, deleted=True), found)) == deleted
 
 
 def test_the_history_infers_outcomes_and_revisions_in_a_purged_log() -> None:
@@ -206,3 +206,23 @@ def _exact(found: Iterator[LogEvent]) -> set[tuple[int, bytes]]:
 def test_only_a_deletion_timestamp_marks_an_object_as_terminating() -> None:
     created, deleted = (b"k8s\0" + proto((2, proto((1, proto((field, proto((1, 5)))))))) for field in (8, 9))
     assert (is_terminating(created), is_terminating(deleted)) == (False, True)
+
+
+@pytest.mark.parametrize("worker_time", [pytest.param("14:06", id="ahead"), pytest.param("13:50", id="behind")])
+def test_a_workers_wrong_clock_does_not_move_a_time(worker_time: str) -> None:
+    with cluster() as (member,):
+
+        def renew(lease: str, time: str) -> int:
+            renewal = json.dumps({"spec": {"renewTime": f"2026-04-09T{time}:00Z"}})
+            return member.put(f"/registry/leases/{lease}", renewal)
+
+        renew("kube-system/kube-scheduler", "14:00")
+        renew("kube-node-lease/worker", worker_time)
+        moment = renew("kube-system/kube-scheduler", "14:01")
+        member.delete(WEB)
+        renew("kube-node-lease/worker", worker_time)
+        renew("kube-system/kube-scheduler", "14:02")
+        member.snapshot()  # commits the database
+        report = recover([member], "2026-04-09T14:01:30Z")
+    assert report.revision == moment
+    assert "skew" not in notes_by_id(report)
