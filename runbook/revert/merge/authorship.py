@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 from runbook.plan.deployment_tools import find_tool
 from runbook.revert.merge.content import content_of
-from runbook.revert.merge.field_sets import Authors, find_list_keys
+from runbook.revert.merge.field_sets import Authors, find_shape
 from runbook.revert.merge.merging import ABSENT, Path, list_changes, value_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
@@ -25,7 +25,7 @@ def find_authorship(old: Json, new: Json) -> Authorship:
     new_content = content_of(new)
     is_deployed = False
     records = []
-    for path in list_changes(content_of(old), new_content, find_list_keys(old, new)):
+    for path in list_changes(content_of(old), new_content, find_shape(old, new)):
         authors = old_authors if value_at(new_content, path) is ABSENT else new_authors
         managers = authors.find(path)
         if any(map(find_tool, managers)):

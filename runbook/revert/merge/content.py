@@ -11,8 +11,8 @@ from runbook.plan.deployment_tools import find_tool
 from runbook.plan.object_name import ObjectName
 from runbook.revert.merge import brakes, erasure, marks
 from runbook.revert.merge.erasure import REPLICAS
-from runbook.revert.merge.field_sets import Authors, find_list_keys, without_fields
-from runbook.revert.merge.merging import ABSENT, ListKeys, Merge, Path, is_same, list_changes, value_at
+from runbook.revert.merge.field_sets import Authors, find_shape, without_fields
+from runbook.revert.merge.merging import ABSENT, Merge, Path, Shape, is_same, list_changes, value_at
 from runbook.revert.parcel.item import CLUSTER_IPS, CONTROLLER_ANNOTATIONS, digest, kind_with_group
 from runbook.snapshots.etcd_files.objects import cleaning
 from runbook.snapshots.etcd_files.objects.cleaning import ANNOTATIONS, LAST_APPLIED, FieldPath, field_at
@@ -68,7 +68,7 @@ def revert_fields(wanted: Json, mistaken: Json, now: Json, circumstances: Circum
 
     This is the one merge: for a mistake, for the work that a restore has lost, and for a rollback.
     """
-    keys = find_list_keys(wanted, mistaken, now)
+    shape = find_shape(wanted, mistaken, now)
     versions = _normalize(wanted), _normalize(mistaken), _normalize(now)
     reasons = dict(_find_reasons_to_keep(wanted, mistaken, now, circumstances))
     unnamed = set(_find_assigned_fields(wanted, now))
@@ -77,17 +77,17 @@ def revert_fields(wanted: Json, mistaken: Json, now: Json, circumstances: Circum
         return path in reasons or path in unnamed or _is_foreign_metadata(path)
 
     # Only the merged object shows whether a field would erase data.
-    reasons |= erasure.find_protected_fields(Merge(keys, stays, overwrites=True).apply(*versions), now)
-    merge = Merge(keys, stays, overwrites=True)
+    reasons |= erasure.find_protected_fields(Merge(shape, stays, overwrites=True).apply(*versions), now)
+    merge = Merge(shape, stays, overwrites=True)
     request = json.loads(json.dumps(merge.apply(*versions)))
     _set_field(request, _FINALIZERS, _merge_finalizers(wanted, mistaken, now) or None)
-    changed = list(list_changes(content_of(now), content_of(request), keys))
+    changed = list(list_changes(content_of(now), content_of(request), shape))
     if len({body["apiVersion"] for body in (wanted, mistaken, now)}) > 1:
         # A field may mean something else in another version of the API, so later work cannot be mixed in.
         request["apiVersion"] = wanted["apiVersion"]
-        if changed and not all(map(stays, list_changes(content_of(mistaken), content_of(now), keys))):
+        if changed and not all(map(stays, list_changes(content_of(mistaken), content_of(now), shape))):
             merge.conflicts.append(("apiVersion",))
-    _set_field(request, LAST_APPLIED, _merge_last_applied(wanted, mistaken, now, keys))
+    _set_field(request, LAST_APPLIED, _merge_last_applied(wanted, mistaken, now, shape))
     removed = {path for path in changed if value_at(request, path) is ABSENT}
     request["metadata"]["managedFields"] = _mark_managers(wanted, now, removed)
     empty = [name for name in ("managedFields", "labels") if not request["metadata"].get(name)]
@@ -103,9 +103,9 @@ def build_request(wanted: Json, live: Json) -> Json:
 
 def overlay_change(start: Json, end: Json, base: Json) -> Json:
     """Return ``base`` with the fields that have changed from ``start`` to ``end``, whatever values it had in them."""
-    merge = Merge(find_list_keys(start, end, base), overwrites=True)
+    merge = Merge(find_shape(start, end, base), overwrites=True)
     result: Json = json.loads(json.dumps(merge.apply(_normalize(end), _normalize(start), _normalize(base))))
-    _set_field(result, LAST_APPLIED, _merge_last_applied(end, start, base, merge.keys, overwrites=True))
+    _set_field(result, LAST_APPLIED, _merge_last_applied(end, start, base, merge.shape, overwrites=True))
     return result
 
 
@@ -238,7 +238,7 @@ def _is_custom_finalizer(name: str) -> bool:
 
 
 def _merge_last_applied(
-    wanted: Json, mistaken: Json, now: Json, keys: ListKeys, *, overwrites: bool = False
+    wanted: Json, mistaken: Json, now: Json, shape: Shape, *, overwrites: bool = False
 ) -> str | None:
     """Return kubectl's annotation, merged as JSON. A field with a third value keeps it, and is no conflict."""
     texts: list[str | None] = [field_at(body, LAST_APPLIED) for body in (wanted, mistaken, now)]
@@ -247,7 +247,7 @@ def _merge_last_applied(
         return texts[0]
     if not all(isinstance(value, dict) for value in values):
         return texts[0] if overwrites and not is_same(earlier, after) else texts[2]
-    merged = Merge(keys, overwrites=overwrites).apply(earlier, after, present)
+    merged = Merge(shape, overwrites=overwrites).apply(earlier, after, present)
     return json.dumps(merged, sort_keys=True, separators=(",", ":")) + "\n"
 
 

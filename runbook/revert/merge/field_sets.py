@@ -1,4 +1,4 @@
-"""Read what an object's ``managedFields`` declare: the keys of its lists, and who has written a field. Pure.
+"""Read what an object's ``managedFields`` declare: the shape of the object, and who has written a field. Pure.
 
 The format is FieldsV1 in Kubernetes' API reference. In its tree, `f:` names a field, `k:` an element of a list by its
 keys, and `v:` a member of a set. A node is managed itself if it is empty, or if it has the child `.`.
@@ -8,12 +8,15 @@ import json
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator
 
-from runbook.revert.merge.merging import ListKeys, Path, Step, names_in
+from runbook.revert.merge.merging import Path, Place, Shape, Step
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
 type Member = tuple[str, ...]
 """A managed field, by the names that lead to it in the tree."""
 type _Tree = dict[Step, _Tree]
+
+_COLLECTIONS = frozenset(("metadata", "labels", "annotations", "data", "binaryData", "limits", "requests", "hard"))
+"""``managedFields`` do not tell a map from a structure, so these maps are known by their names."""
 
 
 def list_members(entry: Json) -> set[Member]:
@@ -43,14 +46,22 @@ def without_fields(entry: Json, paths: Container[Path]) -> Json:
     return {**entry, "fieldsV1": format_members(member for member in list_members(entry) if not is_removed(member))}
 
 
-def find_list_keys(*bodies: Json) -> ListKeys:
-    """Return the keys of the lists in these versions of an object, as the API server has recorded them."""
-    key_names: dict[tuple[str, ...], set[str]] = defaultdict(set)
+def find_shape(*bodies: Json) -> Shape:
+    """Return the shape of these versions of an object, as the API server has recorded it.
+
+    A value is atomic if it has a manager, and no field in it has one. A single manager does not show that, because it
+    may have created a map whose entries others have taken since.
+    """
+    children: dict[Place, set[Step]] = defaultdict(set)
     for body in bodies:
-        for _, tree in _parse_entries(body):
-            for path in _walk_elements(tree, ()):
-                key_names[names_in(path)].update(pair[0] for pair in path[-1])
-    return {place: tuple(sorted(names)) for place, names in key_names.items()}
+        for entry in body["metadata"].get("managedFields") or ():
+            _note_children(_parse_tree(entry.get("fieldsV1") or {}), (), children)
+    list_keys = {}
+    for place, steps in children.items():
+        if key_names := {name for step in steps if not isinstance(step, str) for name, _ in step}:
+            list_keys[place] = tuple(sorted(key_names))
+    leaves = (place for place, steps in children.items() if place and not steps)
+    return Shape(list_keys, {place for place in leaves if place[-1] not in _COLLECTIONS}, _COLLECTIONS)
 
 
 class Authors:
@@ -82,11 +93,10 @@ def _walk_members(node: Json, member: Member) -> Iterator[Member]:
             yield from _walk_members(child, (*member, name))
 
 
-def _walk_elements(tree: _Tree, path: Path) -> Iterator[Path]:
+def _note_children(tree: _Tree, place: Place, children: dict[Place, set[Step]]) -> None:
+    children[place].update(tree)
     for step, child in tree.items():
-        if not isinstance(step, str):
-            yield (*path, step)
-        yield from _walk_elements(child, (*path, step))
+        _note_children(child, (*place, step if isinstance(step, str) else None), children)
 
 
 def _parse_entries(body: Json) -> Iterator[tuple[str, _Tree]]:

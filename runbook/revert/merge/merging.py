@@ -1,10 +1,10 @@
 """Merge three versions of a JSON value: before a change, after it, and now. Pure.
 
-This knows nothing of Kubernetes' kinds. The caller says which lists have keys, and which fields stay as they are.
+This knows nothing of Kubernetes' kinds. The caller gives the shape of the value, and the fields that stay as they are.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any
@@ -15,8 +15,8 @@ type Element = tuple[tuple[str, Any], ...]
 """The element of a list that has these values in its key fields. A member of a set has the one key field ""."""
 type Step = str | Element
 type Path = tuple[Step, ...]
-type ListKeys = Mapping[tuple[str, ...], tuple[str, ...]]
-"""The key fields of each list that has some, by the names of the fields that lead to the list."""
+type Place = tuple[str | None, ...]
+"""A path that stands for all elements of its lists. It has None instead of each element."""
 
 
 class _Absent(Enum):
@@ -27,6 +27,18 @@ ABSENT = _Absent.ABSENT
 """The value of a field that does not exist."""
 
 
+@dataclass(frozen=True)
+class Shape:
+    """Which parts of a value have a meaning of their own."""
+
+    list_keys: Mapping[Place, tuple[str, ...]]
+    """The key fields of each list that has some. Any other list is one field."""
+    atomic: Container[Place]
+    """The maps that are one field, such as a selector."""
+    collections: Container[Step]
+    """The names of the maps whose entries have nothing to do with each other. Any other map is a structure."""
+
+
 @dataclass
 class Merge:
     """Takes back the change from ``wanted`` to ``mistaken``, and leaves all other fields as they are ``now``.
@@ -34,7 +46,7 @@ class Merge:
     A field of that change which has a third value is a conflict. It keeps that value, unless ``overwrites`` is set.
     """
 
-    keys: ListKeys
+    shape: Shape
     stays: Callable[[Path], bool] = lambda _: False
     overwrites: bool = False
     conflicts: list[Path] = field(default_factory=list)
@@ -43,9 +55,11 @@ class Merge:
         """Return the merged value, which shares its parts with the arguments."""
         if is_same(wanted, mistaken) or is_same(wanted, now) or self.stays(path):
             return now
-        parts = _split(path, (wanted, mistaken, now), self.keys)
+        parts = _split(path, (wanted, mistaken, now), self.shape)
         if parts is None:
             return wanted if is_same(mistaken, now) else self._conflict(path, wanted, now)
+        if self._is_indivisible(wanted, mistaken, now, path) and self._has_changed(mistaken, now, path):
+            return self._conflict(path, wanted, now)
         wanted_parts, mistaken_parts, parts_now = parts
         merged = {}
         conflict_count = len(self.conflicts)
@@ -64,6 +78,15 @@ class Merge:
             return merged
         order = self._merge_order(path, list(wanted_parts), list(mistaken_parts), list(parts_now))
         return [merged[step] for step in order if step in merged]
+
+    def _is_indivisible(self, wanted: Any, mistaken: Any, now: Any, path: Path) -> bool:
+        """Return True for an atomic value, and for a structure that the change has added or removed."""
+        is_structure = bool(path) and isinstance(now, dict) and path[-1] not in self.shape.collections
+        return (is_structure and (wanted is ABSENT or mistaken is ABSENT)) or place_of(path) in self.shape.atomic
+
+    def _has_changed(self, mistaken: Any, now: Any, path: Path) -> bool:
+        """Return True if a value has changed since, in any field that does not stay."""
+        return not is_same(self.apply(mistaken, now, now, path), now)
 
     def _conflict(self, path: Path, wanted: Any, now: Any) -> Any:
         self.conflicts.append(path)
@@ -92,12 +115,12 @@ class Merge:
         return [*followers[None], *(each for step in present for each in (step, *followers[step]))]
 
 
-def list_changes(old: Any, new: Any, keys: ListKeys, path: Path = ()) -> Iterator[Path]:
+def list_changes(old: Any, new: Any, shape: Shape, path: Path = ()) -> Iterator[Path]:
     """Yield the fields in which two versions differ. A list whose order differs is one field."""
     if is_same(old, new):
         return
-    parts = _split(path, (old, new), keys)
-    if parts is None or not any(parts):
+    parts = _split(path, (old, new), shape)
+    if parts is None or not any(parts) or place_of(path) in shape.atomic:
         yield path
         return
     old_parts, new_parts = parts
@@ -107,7 +130,7 @@ def list_changes(old: Any, new: Any, keys: ListKeys, path: Path = ()) -> Iterato
         yield path
         return
     for step in old_parts | new_parts:
-        yield from list_changes(old_parts.get(step, ABSENT), new_parts.get(step, ABSENT), keys, (*path, step))
+        yield from list_changes(old_parts.get(step, ABSENT), new_parts.get(step, ABSENT), shape, (*path, step))
 
 
 def value_at(value: Any, path: Sequence[Step]) -> Any:
@@ -133,9 +156,9 @@ def format_path(path: Sequence[Step]) -> str:
     return "".join(words).removeprefix(".")
 
 
-def names_in(path: Path) -> tuple[str, ...]:
-    """Return a path without the elements of lists, as :data:`ListKeys` has it."""
-    return tuple(step for step in path if isinstance(step, str))
+def place_of(path: Path) -> Place:
+    """Return the place of a field."""
+    return tuple(step if isinstance(step, str) else None for step in path)
 
 
 def is_same(first: Any, second: Any) -> bool:
@@ -151,7 +174,7 @@ def is_same(first: Any, second: Any) -> bool:
     return isinstance(first, bool) == isinstance(second, bool)
 
 
-def _split(path: Path, versions: Sequence[Any], keys: ListKeys) -> list[dict[Step, Any]] | None:
+def _split(path: Path, versions: Sequence[Any], shape: Shape) -> list[dict[Step, Any]] | None:
     """Return the parts of each version; None if the value counts as one field."""
     existing = [version for version in versions if version is not ABSENT]
     is_element = bool(path) and not isinstance(path[-1], str)
@@ -159,7 +182,7 @@ def _split(path: Path, versions: Sequence[Any], keys: ListKeys) -> list[dict[Ste
         return None
     if all(isinstance(version, dict) for version in existing):
         return [{} if version is ABSENT else version for version in versions]
-    key_names = keys.get(names_in(path))
+    key_names = shape.list_keys.get(place_of(path))
     if is_element or not key_names or not all(isinstance(version, list) for version in existing):
         return None
     parts: list[dict[Step, Any]] = []

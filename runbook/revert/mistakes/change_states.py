@@ -14,7 +14,7 @@ from runbook.base import typed_command
 from runbook.base.errors import NoSuchState, Refused, RepeatCommand
 from runbook.plan.revision_list import RevisionList
 from runbook.revert.deletions.history import DeletionHistory
-from runbook.revert.merge.field_sets import find_list_keys
+from runbook.revert.merge.field_sets import find_shape
 from runbook.revert.merge.merging import Merge
 from runbook.revert.parcel.helm import release_of_record
 from runbook.revert.parcel.parcel import ParcelNote
@@ -94,7 +94,7 @@ class _PatchedIndex(Index):
 
 def _take_back(before: Json, after: Json, later: Json) -> Json:
     """Return ``later`` without the change from ``before`` to ``after``. A field that has a third value keeps it."""
-    body: Json = Merge(find_list_keys(before, after, later)).apply(before, after, later)
+    body: Json = Merge(find_shape(before, after, later)).apply(before, after, later)
     earlier_managers, own_managers, later_managers = (
         version["metadata"].get("managedFields") or [] for version in (before, after, later)
     )

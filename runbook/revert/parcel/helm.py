@@ -111,9 +111,12 @@ class Record:
             raise RecordError from None
 
     def deploys_the_same(self, other: Record) -> bool:
-        """Return True if both have the same chart and values. Raises RecordError."""
+        """Return True if both have the same chart, values and manifest. Raises RecordError.
+
+        A record has no subcharts. Only the manifest shows them, and whatever a post-renderer or `lookup` has made.
+        """
         own, others = self.decode(), other.decode()
-        return all(own.get(part) == others.get(part) for part in ("chart", "config"))
+        return all(own.get(part) == others.get(part) for part in ("chart", "config", "manifest"))
 
     def list_rollback_hooks(self) -> list[str]:
         """Return the hooks that `helm rollback` to this revision would run. Raises RecordError."""

@@ -35,9 +35,10 @@ def make_chart(value, size="1Gi"):
     ]
 
 
-def make_record(revision, status, value, *, kind="Secret", manager="Helm", hooks=()):
+def make_record(revision, status, value, *, kind="Secret", manager="Helm", hooks=(), is_in_subchart=False):
     manifest = "".join(f"---\n# Source: all.yaml\n{json.dumps(body)}\n" for body in make_chart(value))
-    content = {"name": "shop", "version": revision, "config": {"value": value}, "chart": {"metadata": {"name": "shop"}}}
+    config = {} if is_in_subchart else {"value": value}
+    content = {"name": "shop", "version": revision, "config": config, "chart": {"metadata": {"name": "shop"}}}
     content |= {"info": {"status": status}, "manifest": manifest, "hooks": hooks, "apply_method": "ssa"}
     text = base64.b64encode(gzip.compress(json.dumps(content).encode(), mtime=0))
     labels = {"owner": "helm", "name": "shop", "version": str(revision), "status": status, "team": value}
@@ -92,6 +93,12 @@ def test_a_revert_adds_a_revision_with_the_earlier_values_and_supersedes_the_bad
     assert decode(requests["sh.helm.release.v1.shop.v2"]) == decode(make_record(2, "superseded", "bad"))
     assert find_note(packed, note_ids.NEW) is None
     assert list_tasks(packed) == []
+
+
+def test_an_upgrade_that_only_the_manifest_shows_gets_the_revision_too(world):
+    before, through = upgrade(world, is_in_subchart=True)
+    (added,) = list_added(select(world, before, through=through))
+    assert decode(added)["manifest"] == decode(make_record(1, "deployed", "good"))["manifest"]
 
 
 def test_after_a_failed_upgrade_the_revision_that_is_still_deployed_is_superseded(world):

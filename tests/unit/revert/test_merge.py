@@ -2,6 +2,7 @@
 
 import copy
 import json
+import operator
 
 import pytest
 from hypothesis import given
@@ -10,11 +11,12 @@ from hypothesis import strategies as st
 from runbook.plan import note_ids
 from runbook.revert.apply.managers import hand_back_fields
 from runbook.revert.apply.updates import Update, UpdateState
-from runbook.revert.merge.content import Circumstances, build_request, content_of, revert_fields
+from runbook.revert.merge.content import Circumstances, build_request, content_of, overlay_change, revert_fields
 from runbook.revert.merge.merging import format_path
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 
-ENV_KEYS = {"f:spec": {"f:containers": {'k:{"name":"web"}': {"f:env": {'k:{"name":"A"}': {}}}}}}
+ENV_KEYS = {"f:spec": {"f:containers": {'k:{"name":"web"}': {"f:env": {'k:{"name":"A"}': {"f:name": {}}}}}}}
+ATOMIC_FIELDS = {"f:spec": {"f:selector": {}, "f:secretKeyRef": {}}}
 
 
 def manager(name, fields, operation="Update"):
@@ -37,9 +39,22 @@ def list_variables(body):
 
 
 # The property test has its own model: an object is a flat table of fields, from which `build` makes the JSON.
-FIELDS = [(place, name) for place in ("label", "setting", "variable", "image") for name in "abc"] + [("args", "")]
-TABLES = st.dictionaries(st.sampled_from(FIELDS), st.sampled_from("xyz"))
-EDITS = st.dictionaries(st.sampled_from(FIELDS), st.sampled_from(["x", "y", "z", None]), max_size=4)
+# A selector, a reference and a probe are one field each, although their values are maps. Any mixture of two values
+# is none of the three. A probe that exists throughout is merged field by field, so the object never begins with one.
+MAPS = {
+    "selector": {"x": {"app": "a"}, "y": {"app": "a", "track": "b"}, "z": {"track": "b"}},
+    "secretKeyRef": {"x": {"name": "a", "key": "a"}, "y": {"name": "b", "key": "a"}, "z": {"name": "b", "key": "b"}},
+    "probe": {"x": {"exec": {}}, "y": {"exec": {}, "delay": 5}, "z": {"grpc": {"port": 1}, "period": 1}},
+}
+PLAIN_FIELDS = [(place, name) for place in ("label", "setting", "variable", "image") for name in "abc"] + [("args", "")]
+FIELDS = [*PLAIN_FIELDS, *(("map", name) for name in MAPS)]
+TABLES = st.dictionaries(st.sampled_from(FIELDS[:-1]), st.sampled_from("xyz"))
+VALUES = st.sampled_from(["x", "y", "z", None])
+EDITS = st.builds(
+    operator.or_,
+    st.dictionaries(st.sampled_from(PLAIN_FIELDS), VALUES, max_size=4),
+    st.dictionaries(st.sampled_from(FIELDS[-len(MAPS) :]), VALUES),
+)
 
 
 def build(table):
@@ -49,8 +64,10 @@ def build(table):
     variables = [{"name": name, "value": value} for name, value in select("variable").items()]
     main = {"name": "web", "env": [{"name": "A", "value": ""}, *variables], "args": list(select("args").values())}
     containers = [main, *({"name": name, "image": image} for name, image in select("image").items())]
-    metadata = {"labels": select("label"), "managedFields": [manager("helm", ENV_KEYS)]}
-    return make(metadata=metadata, settings=select("setting"), containers=containers)
+    managers = [manager("helm", ENV_KEYS), manager("kubectl", ATOMIC_FIELDS)]
+    metadata = {"labels": select("label"), "managedFields": managers}
+    maps = {name: MAPS[name][value] for name, value in select("map").items()}
+    return make(metadata=metadata, settings=select("setting"), containers=containers, **maps)
 
 
 def read_table(body):
@@ -59,6 +76,8 @@ def read_table(body):
     table |= {("setting", name): value for name, value in body["spec"]["settings"].items()}
     table |= {("variable", variable["name"]): variable["value"] for variable in main["env"] if variable["value"]}
     table |= {("image", container["name"]): container["image"] for container in others}
+    for name in MAPS.keys() & body["spec"].keys():
+        table["map", name] = next((key for key, value in MAPS[name].items() if value == body["spec"][name]), "mixed")
     return table | {("args", ""): main["args"][0]} if main.get("args") else table
 
 
@@ -89,6 +108,51 @@ def test_the_mistake_goes_back_and_later_edits_stay_or_a_conflict_is_named(befor
     update = Update("", "", reverted.request, versions[2], written=reverted.request, live=reverted.request)
     assert update.find_undo_state() is (UpdateState.PENDING if reverted.changed else UpdateState.DONE)
     assert content_of(update.undo.request) == content_of(versions[2])
+
+
+@given(TABLES, EDITS, EDITS)
+def test_lost_work_comes_back_without_the_mistake_and_mixes_no_values(restored, mistake, later):
+    after = edit(restored, mistake)
+    replaced = edit(after, later)
+    work = {field: replaced.get(field) for field in FIELDS if replaced.get(field) != after.get(field)}
+    versions = [build(sort_lists(table)) for table in (after, replaced, restored)]
+    assert read_table(overlay_change(*versions)) == edit(restored, work)
+
+
+def test_a_removed_structure_is_not_mixed_with_its_successor():
+    reverted = revert_fields(make(probe={"exec": {}}), make(), make(probe={"grpc": {"port": 1}}))
+    assert reverted.conflicts == [("spec", "probe")]
+
+
+def test_a_later_restart_is_no_conflict_with_the_first_annotation_of_a_template():
+    def annotate(**annotations):
+        return make(template={"metadata": {"annotations": annotations} if annotations else {}})
+
+    reverted = revert_fields(annotate(), annotate(bad="1"), annotate(bad="1", restartedAt="now"))
+    assert not reverted.conflicts
+    assert reverted.request["spec"] == annotate(restartedAt="now")["spec"]
+
+
+def test_a_map_is_not_atomic_if_another_manager_has_a_field_in_it():
+    managers = [manager("helm", {"f:spec": {"f:sizes": {}}}), manager("kubectl", {"f:spec": {"f:sizes": {"f:a": {}}}})]
+    versions = [make(metadata={"managedFields": managers}, sizes={"a": a, "b": b}) for a, b in ("11", "21", "22")]
+    reverted = revert_fields(*versions)
+    assert not reverted.conflicts
+    assert reverted.request["spec"]["sizes"] == {"a": "1", "b": "2"}
+
+
+def test_a_field_that_stays_is_no_conflict_in_an_atomic_value():
+    metadata = {"managedFields": [manager("helm", {"f:spec": {}})]}
+    versions = [make(metadata=metadata, image=image, replicas=count) for image, count in ("a1", "b1", "b2")]
+    reverted = revert_fields(*versions)
+    assert not reverted.conflicts
+    assert reverted.request["spec"] == {"image": "a", "replicas": "2"}
+
+
+def test_a_rollback_does_not_mix_an_atomic_value_with_a_later_one():
+    bad, good, later = (build({("map", "selector"): value}) for value in "xyz")
+    update = Update("", "", good, bad, written=good, live=later)
+    assert update.find_undo_state() is UpdateState.CONFLICT
 
 
 @given(st.permutations("abcde"), st.permutations("abcde"), st.integers(0, 5), st.integers(0, 5))
