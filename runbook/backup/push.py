@@ -11,6 +11,7 @@ from pathlib import Path
 from runbook.backup import metrics, restorable, verify
 from runbook.backup.arguments import SnapshotRequest, StoreArgument, Tell, translate_errors
 from runbook.backup.earlier_snapshots import EarlierSnapshots
+from runbook.backup.going_back import TimeWatch, accept_loss
 from runbook.backup.origin import SnapshotOrigin
 from runbook.backup.plain_snapshots import Destination
 from runbook.backup.pruning import Pruner
@@ -43,7 +44,7 @@ class PushResult:
     warnings: list[str]
     is_stale: bool
     shortfall: Refused | None
-    """The error to end with, because the stored snapshot lacks a protection, or the store cannot be listed."""
+    """The error to end with although the snapshot is stored, for example because it lacks a protection."""
 
 
 def push(
@@ -55,7 +56,7 @@ def push(
     *,
     new_cluster: bool = False,
 ) -> PushResult:
-    """Verify a local snapshot and store it; with ``new_cluster`` never as suspect.
+    """Verify a local snapshot and store it. With ``new_cluster``, the cluster is right as it is now.
 
     Raises RunbookError, and then leaves nothing incomplete in the store.
     """
@@ -63,6 +64,8 @@ def push(
     name = destination.cluster
     store_argument.store.extend_retries()
     with translate_errors([store_argument.list_command()]):
+        if new_cluster:  # first, because the hold may have filled the store
+            accept_loss(store_argument.store, name)
         _retry_if_full(store_argument, tell, store_argument.store.require_writable)
         warnings = store_argument.store.covering_disks()
         earlier = EarlierSnapshots.read(destination, lambda: catalogue.read(store_argument.store, datetime.now(UTC)))
@@ -93,6 +96,7 @@ def push(
 
         with translate_errors([store_argument.list_command()]):
             sidecar = _retry_if_full(store_argument, tell, ship)
+    went_back = None if new_cluster else TimeWatch(store_argument.store, earlier).find_shortfall(sidecar)
     if stale_warning:
         warnings.append(stale_warning)
     if sidecar.suspect:
@@ -106,7 +110,8 @@ def push(
         latest = restorable.find_restore_point(backup, store_argument.store)
         warnings += metrics.record(backup, metrics.object_count(sidecar) | {"restorable_timestamp_seconds": latest.at})
     shortfall = (
-        earlier.find_shortfall(sidecar)
+        went_back
+        or earlier.find_shortfall(sidecar)
         or signing.find_shortfall(store_argument.store.url, sidecar)
         or destination.find_shortfall(sidecar)
     )

@@ -14,6 +14,7 @@ from runbook.backup.capture import Capture, CaptureRequest, DamagedSnapshot
 from runbook.backup.differing_members import LISTING_TIMEOUT
 from runbook.backup.earlier_snapshots import EarlierSnapshots
 from runbook.backup.etcd_tools import LocalTool, read_uploads
+from runbook.backup.going_back import TimeWatch, accept_loss
 from runbook.backup.inspection import Inspection
 from runbook.backup.member_choice import ChosenMember, choose, targets
 from runbook.backup.plain_snapshots import Destination
@@ -72,7 +73,7 @@ class _ClusterContent(NamedTuple):
 
 
 def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> SaveResult:
-    """Take, verify, encrypt, store and prune. With ``new_cluster``, the snapshot is never suspect.
+    """Take, verify, encrypt, store and prune. With ``new_cluster``, the cluster is right as it is now.
 
     Raises RunbookError, StoreTrouble, NotASnapshot, NoKey, and then leaves nothing incomplete behind.
     """
@@ -129,8 +130,10 @@ class _Saving:
             sidecar, bundle_failure = self._store_snapshot()
         bad_signature = self._signing.find_shortfall(self.store.url, sidecar)
         self.values |= _success_metrics(sidecar, time.monotonic() - self.began, is_trusted=not bad_signature)
+        went_back = None if self.new_cluster else TimeWatch(self.store, self._earlier).find_shortfall(sidecar)
         shortfall = (
-            self._earlier.find_shortfall(sidecar)
+            went_back
+            or self._earlier.find_shortfall(sidecar)
             or _find_shortfall(self.backup, sidecar, bundle_failure)
             or bad_signature
             or Destination.from_plan(self.backup).find_shortfall(sidecar)
@@ -152,6 +155,8 @@ class _Saving:
                 self._may_prune = False
             else:
                 self._measure_restore_point(contents)
+        if self.new_cluster:  # first, because the hold may have filled the store
+            accept_loss(self.store, self.backup.name)
         try:
             self.store.require_writable()
         except StoreTrouble as error:

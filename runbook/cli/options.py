@@ -41,7 +41,7 @@ ALLOW_UNENCRYPTED = click.option(
 NEW_CLUSTER = click.option(
     "--new-cluster",
     is_flag=True,
-    help="Do not mark the snapshot as suspect. Use this if you have emptied or replaced the cluster on purpose.",
+    help="Accept the cluster as it is now. Use this if you have emptied, replaced or reset the cluster on purpose.",
 )
 BACKUP_PLAN = click.argument("plan")
 STORE = click.argument("plan_or_url", metavar="PLAN|URL")

@@ -44,6 +44,11 @@ def triage_command(plan: Plan) -> str:
     backups = plan.snapshot.place_of_backups if isinstance(plan, RestorePlan) else ""
     if isinstance(plan, RestorePlan) and plan.is_from_own_file:
         return _triage_by_plan(str(plan.file), backups if plan.snapshot_option else "")
+    return triage_command_with_backups(plan, backups)
+
+
+def triage_command_with_backups(plan: Plan, backups: str) -> str:
+    """Return the command that examines the plan's nodes, and compares their data with these backups."""
     return _command_on_nodes("triage", plan, "plans", backups)
 
 

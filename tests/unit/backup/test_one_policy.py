@@ -13,11 +13,14 @@ from runbook.backup import metrics, pruning, push, save
 from runbook.backup.arguments import StoreArgument
 from runbook.backup.follow import service
 from runbook.backup.follow.plan_file import PlanChanged, WatchedPlanFile
+from runbook.backup.going_back import has_gone_back
 from runbook.base.errors import Refused
 from runbook.base.sshsig import load_key
+from runbook.hosts.programs.identity import Identity
 from runbook.plan.backup_plan import Schedule
+from runbook.plan.fork import Fork
 from runbook.plan.step import Result
-from runbook.snapshots.stores import hold
+from runbook.snapshots.stores import fork_records, hold
 from runbook.snapshots.stores.base import FULL, StoreTrouble
 from runbook.snapshots.stores.sidecar import SUFFIX, is_name, with_signature
 from tests.support.backup_members import Differing, LockedMembers
@@ -251,6 +254,96 @@ def test_a_hold_binds_all_commands_until_all_members_agree(site):
     site.save()
     assert (site.count(), site.metric("prune_blocked")) == (1, 0)
     assert json.loads(site.store.files["prod.hold.json"])["held"] is False
+
+
+WENT_BACK = "40:a 40:a 40:a"
+
+
+def require_went_back(site, members=AGREE):
+    with pytest.raises(Refused) as raised:
+        site.save(members)
+    assert raised.value.reference == "cluster-went-back"
+    return raised.value
+
+
+@pytest.fixture
+def newer(site):
+    """The last snapshot before the cluster went back."""
+    return site.store.put(ago(0.5), 80)
+
+
+def test_backups_fail_and_keep_the_newer_snapshot_after_the_cluster_went_back(site, newer):
+    error = require_went_back(site, WENT_BACK)
+    assert error.next[0].verb == "triage"
+    require_went_back(site)  # the cluster has passed its earlier revision, and the members agree
+    assert site.prune()["removed"] == []
+    assert newer.name in site.store.files
+    assert site.count() == 6
+    assert site.metric("last_run_success") == 0
+
+
+def test_new_cluster_accepts_the_lost_writes(site, newer):
+    require_went_back(site, WENT_BACK)
+    save.save(site.plan, print, new_cluster=True)
+    site.save(WENT_BACK)
+    assert not hold.describe(site.store, "prod")
+
+
+def test_a_bumped_revision_ends_the_hold_for_lost_writes(site, newer):
+    require_went_back(site, WENT_BACK)
+    site.save("1000000080:a 1000000080:a 1000000080:a")
+    assert not hold.describe(site.store, "prod")
+
+
+def record_restore(site, at):
+    fork = Fork("prod-1", 0, int(at.timestamp()), "alice", source_revision=30, first_revision=31, in_place=True)
+    site.store.write(fork_records.name_in_store(fork), [fork_records.format_record([fork])])
+
+
+def test_a_recorded_restore_ends_the_hold_for_lost_writes(site, newer):
+    require_went_back(site, WENT_BACK)
+    record_restore(site, ago(-0.01))
+    site.save()
+    assert not hold.describe(site.store, "prod")
+
+
+def test_a_restore_without_a_bump_is_no_reason_for_a_hold(site, newer):
+    record_restore(site, ago(0.25))
+    site.save(WENT_BACK)
+    assert not hold.describe(site.store, "prod")
+
+
+def test_an_older_restore_does_not_explain_lost_writes(site, newer):
+    record_restore(site, ago(0.75))
+    require_went_back(site, WENT_BACK)
+
+
+def test_lost_writes_are_remembered_if_the_store_refuses_the_hold(site, newer, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(hold, "_write", Mock(side_effect=DENIED))
+        require_went_back(site, WENT_BACK)
+    require_went_back(site)
+    assert not hold.is_marked_here(site.store, "prod")
+    assert hold.read_lost_writes(site.store, "prod").snapshot == newer.name
+
+
+@pytest.mark.parametrize(
+    ("changes", "is_noticed"),
+    [
+        pytest.param({}, True, id="saved"),
+        pytest.param({"revision": 80}, False, id="the same revision"),
+        pytest.param({"leaderless": True}, False, id="without a leader"),
+        pytest.param({"cluster_id": "b"}, False, id="restored with another token"),
+        pytest.param({"identity": Identity(uid="other")}, False, id="rebuilt on the same addresses"),
+        pytest.param({"cluster_id": ""}, True, id="pushed"),
+        pytest.param({"cluster_id": "", "at": "2020-01-01T00:00:00Z"}, False, id="an old file is pushed"),
+    ],
+)
+def test_which_snapshot_shows_that_the_cluster_went_back(changes, is_noticed):
+    store = MemoryStore()
+    previous = store.put(ago(1), 80, identity=Identity(uid="one"))
+    stored = replace(store.put(ago(0), 40, identity=Identity(uid="one")), **changes)
+    assert has_gone_back(stored, previous) == is_noticed
 
 
 def test_a_save_removes_no_snapshot_that_an_unfinished_run_may_need(site):

@@ -129,10 +129,10 @@ NEXT = {
 @pytest.mark.parametrize("released", [False, True], ids=["own sidecar", "released sidecar"])
 @pytest.mark.parametrize("case", NEXT)
 def test_what_is_suspect(backups: Backups, case: str, released: bool) -> None:
-    """The revision decides nothing: a restore may lower it, and an empty cluster passes it."""
+    """A higher revision proves nothing, because an empty cluster passes it."""
     keys, reason = NEXT[case]
     good = backups.released(real_cluster_keys(), 1) if released else backups.push(real_cluster_keys(), hours=1)
-    made = backups.push(keys, revision=5000 if reason else 500)
+    made = backups.push(keys, revision=5000)
     assert (made.suspect, backups.alert()) == (reason, bool(reason))
     assert backups.selected() == (good if reason else made).name
 
@@ -299,3 +299,14 @@ def test_an_empty_snapshot_is_no_newer_data(backups: Backups, suspect: str, is_n
     plan = replace(plan, snapshot=replace(plan.snapshot, warnings=(warning,)))
     (finding,) = SnapshotChoice().judge(plan, RunInputs(run="run"), {})
     assert bool(locate_newer_data(finding.data)) == is_newer
+
+
+def test_pushes_fail_after_the_cluster_went_back_until_new_cluster_is_given(tmp_path):
+    backups = Backups(tmp_path)
+    backups.push(real_cluster_keys(), hours=3, revision=2000)
+    for hours, revision in ((2, 1000), (1, 3000)):
+        words = [str(backups.file(real_cluster_keys(), hours, revision)), backups.plan]
+        assert CliRunner().invoke(push, words).exception.reference == "cluster-went-back"
+    backups.push(real_cluster_keys(), "--new-cluster", hours=0.5, revision=3001)
+    backups.push(real_cluster_keys(), revision=3002)
+    assert [item.is_good for item in catalogue.read(backups.shelf.store, datetime.now(UTC)).items] == [True] * 5
