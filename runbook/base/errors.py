@@ -246,14 +246,14 @@ class NotFound(Refused):
         super().__init__(message, reference=reference)
         self.wanted = wanted
         self.nearest = tuple(nearest)
-        self.instead: NextStep | None = None
-        """The command for a namespace that exists, but has lost objects."""
-        self.forgotten: tuple[str, ...] = ()
-        """For an undelete: the objects that need a backup, because they neither exist nor are in etcd's history."""
 
 
 class NoSuchState(Refused):
     """A source cannot give the data of the moment that a revert needs. Another source may have it."""
+
+
+class FinalRefusal(Refused):
+    """The same command would be refused again, so this error has its own next steps, which no caller replaces."""
 
 
 class Halted(RunbookError):

@@ -12,6 +12,8 @@ from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.cli.colour import colourise
 
+_NOTHING_DONE: dict[str, Any] = {"facts": "nothing was changed", "meaning": "no step was started"}
+
 
 def build_confirmer(
     yes: bool,
@@ -26,15 +28,10 @@ def build_confirmer(
     ``expected_answer``: what has to be typed; `run` asks for the plan's name, so that nobody restores the wrong
     cluster. ``require_terminal_now``: without a terminal, raise now, because the question is certain.
     """
-    error_fields: dict[str, Any] = {"facts": "nothing was changed", "meaning": "no step was started"}
-
-    def closed_error() -> TerminalClosed:
-        message = "this command has to ask for confirmation, but its terminal was closed"
-        return TerminalClosed(message, reference="terminal-closed", **error_fields, next=(RepeatCommand.unchanged(),))
 
     def require_terminal() -> None:
         if process.is_terminal_lost():
-            raise closed_error()
+            raise _closed_error()
         if not sys.stdin.isatty():
             next_steps = [RepeatCommand.changing({"--yes": True})]
             if approve_note:
@@ -42,7 +39,7 @@ def build_confirmer(
             raise UsageError(
                 "this command asks for confirmation, but there is no terminal",
                 reference="no-terminal",
-                **error_fields,
+                **_NOTHING_DONE,
                 next=next_steps,
             )
 
@@ -50,22 +47,12 @@ def build_confirmer(
         if yes:
             return
         require_terminal()
-        prompt = f"{colourise(question, sys.stderr)}\n\nType {visible(expected_answer)} to continue: "
-        click.echo(prompt, nl=False, err=True)
-        try:
-            answer = process.read_answer()
-        except KeyboardInterrupt:
-            click.echo(err=True)
-            raise Interrupted(
-                "interrupted, not confirmed", reference="interrupted", **error_fields, next=(RepeatCommand.unchanged(),)
-            ) from None
-        if answer is None:
-            raise closed_error()
+        answer = _read_answer(f"{colourise(question, sys.stderr)}\n\nType {visible(expected_answer)} to continue: ")
         if answer.strip().lower() != expected_answer.lower():
             raise UsageError(
                 f'not confirmed: the answer was not "{expected_answer}"',
                 reference="not-confirmed",
-                **error_fields,
+                **_NOTHING_DONE,
                 next=(RepeatCommand.unchanged(),),
             )
 
@@ -84,3 +71,30 @@ def build_optional_prompt() -> Callable[[str], bool] | None:
         return terminal.ask(visible("\n".join(rows)) + " ", 120.0).lower() in ("y", "yes")
 
     return ask
+
+
+def ask_yes_or_no(question: str) -> bool:
+    """Ask on the terminal until the answer is yes or no. There is no default. Raises Interrupted and TerminalClosed."""
+    while True:
+        answer = _read_answer(f"{visible(question)} Type yes or no: ").strip().lower()
+        if answer in ("y", "yes", "n", "no"):
+            return answer.startswith("y")
+
+
+def _read_answer(prompt: str) -> str:
+    click.echo(prompt, nl=False, err=True)
+    try:
+        answer = process.read_answer()
+    except KeyboardInterrupt:
+        click.echo(err=True)
+        raise Interrupted(
+            "interrupted, not confirmed", reference="interrupted", **_NOTHING_DONE, next=(RepeatCommand.unchanged(),)
+        ) from None
+    if answer is None:
+        raise _closed_error()
+    return answer
+
+
+def _closed_error() -> TerminalClosed:
+    message = "this command has to ask for confirmation, but its terminal was closed"
+    return TerminalClosed(message, reference="terminal-closed", **_NOTHING_DONE, next=(RepeatCommand.unchanged(),))

@@ -13,6 +13,7 @@ from runbook.base.layout import Screen
 from runbook.cli.error_advice import add_advice
 from runbook.cli.login_options import with_host_options
 from runbook.cli.options import OUTPUT, namespace_option, parse_since
+from runbook.cli.team_plan import PLAN_VARIABLE, find_team_plan
 from runbook.operate.forks.earlier_logs import LogSearch
 from runbook.plan.file import load as planfile
 from runbook.plan.login_options import LoginOptions
@@ -24,6 +25,7 @@ from runbook.revert.view.history_changes import format_changes, list_changes
 from runbook.revert.view.history_search import ChangeFilter, ChangeSearch
 from runbook.snapshots.members.recovery.change_log import Restore
 from runbook.triage.plan_writing.init import InitRequest, make_plan, parse_login
+lazy from runbook.cli.history_change import show_change
 
 HINT = """Times are in UTC, and can be some seconds early. ~ marks an estimated revision.
 To restore the whole cluster instead, add ?until=REVISION to spec.snapshot.from, with the change's number minus 1."""
@@ -47,6 +49,13 @@ REVERT_HINT = "`runbook revert --change NUMBER` undoes a change without an outag
     metavar="AGE|TIME",
     help="Show only the changes since this time, such as 2h for the last two hours.",
 )
+@click.option(
+    "--change",
+    "number",
+    type=click.IntRange(min=1),
+    metavar="NUMBER",
+    help="Show this change in full: its objects, the changed fields with Secrets masked, and its related changes.",
+)
 @click.option("--deleted", is_flag=True, help="Show only the changes that have deleted an object.")
 @click.option(
     "--all",
@@ -61,6 +70,7 @@ def history(
     name: str,
     namespace: str,
     since: float,
+    number: int | None,
     deleted: bool,
     everything: bool,
     login_options: LoginOptions,
@@ -72,11 +82,18 @@ def history(
     its first revision, and `runbook revert --change NUMBER` undoes it. Status updates and the work of Kubernetes'
     controllers are left out.
 
-    The contents of objects are never shown, and nothing is changed on any host. Changes from before the member's log
-    come from a run's old data, or from the shipped log in the plan's store.
+    Only --change shows the contents of objects. Nothing is changed on any host. Changes from before the member's log
+    come from a run's old data, or from the shipped log in the plan's store. If you give neither PLAN nor a host,
+    $RUNBOOK_PLAN names the plan.
     """
+    plan = find_team_plan(plan, hosts)
     if bool(plan) == bool(hosts):
-        raise click.UsageError("give either a restore plan or --host")
+        raise click.UsageError(f"give either a restore plan or --host; without both, set {PLAN_VARIABLE}")
+    if number and (name or deleted or everything):
+        raise click.UsageError("--change shows one change, so remove --object, --deleted and --all")
+    if number:
+        show_change(number, namespace, plan, hosts, login_options, output)
+        return
     selection = ChangeFilter(
         _parse_object_option(name, namespace), since, deleted, everything, "" if name else namespace
     )

@@ -16,6 +16,7 @@ HELPER_MODULES = {
     "error_advice",
     "errors",
     "executable",
+    "history_change",
     "lazy_group",
     "log_options",
     "login_options",

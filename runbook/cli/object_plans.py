@@ -1,22 +1,43 @@
-"""What `undelete` and `revert` share: their options, and the file of the plan that they write and run."""
+"""What `undelete` and `revert` share: their options, their hosts, and the plan that they write and run."""
 
-from collections.abc import Sequence
+import contextlib
+import secrets
+import sys
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
 import click
 
+from runbook.base import process
+from runbook.base.background import run_in_thread
 from runbook.base.errors import NextStep, NotFound, RepeatCommand, format_closing
 from runbook.base.pasting import format_command
-from runbook.cli.login_options import with_host_options
+from runbook.cli.login_options import missing_host_error, with_host_options
 from runbook.cli.result import show
+from runbook.cli.run import run_plan
+from runbook.cli.team_plan import PLAN_VARIABLE, with_team_plan
 from runbook.engine.runs.directory import state_dir
+from runbook.plan.file import load as planfile
+from runbook.plan.file.builder import naming_timeout_option
+from runbook.plan.login_options import LoginOptions
+from runbook.plan.plan import Snapshot
 from runbook.plan.repairs import Undelete
-from runbook.triage.plan_writing import output_file
+from runbook.revert.preparation.backup_search import Backups
+from runbook.revert.preparation.deleted_objects import open_sources
+from runbook.revert.preparation.deletion_sources import DeletionSources
+from runbook.revert.preparation.found_objects import FoundObjects
+from runbook.triage.plan_writing import output_file, repair_writer
+from runbook.triage.plan_writing.init import InitRequest, parse_login
+from runbook.triage.plan_writing.surveying import describe_missed_backups
 
 _FILE = click.Path(path_type=Path)
 PLAN = click.option(
-    "--plan", type=_FILE, metavar="FILE", help="Take the hosts, logins, backups and keys from this restore plan."
+    "--plan",
+    type=_FILE,
+    metavar="FILE",
+    help=f"Take the hosts, logins, backups and keys from this restore plan. Default without a host: ${PLAN_VARIABLE}.",
 )
 HOSTS = with_host_options(
     (
@@ -44,16 +65,70 @@ def suggest_nearest_name(error: NotFound, entries: Sequence[Undelete]) -> NextSt
     return RepeatCommand.changing({"NAMES": names, "--namespace": None}, "if you meant this name")
 
 
-def choose_plan_path(verb: str) -> Path:
+@dataclass(frozen=True)
+class Cluster:
+    """The hosts and the backups of one command. ``file`` is where its plan goes."""
+
+    draft: repair_writer.UndeleteDraft
+    planned: Snapshot | None
+    file: Path
+
+    @property
+    def backups(self) -> Backups:
+        """The backups of the team's plan and on the hosts."""
+        return Backups(self.planned, self.draft.hosts, describe_missed_backups(self.draft.hosts))
+
+    def open_sources(self, entries: Sequence[Undelete]) -> contextlib.AbstractContextManager[DeletionSources]:
+        """Begin the search for these entries, which need not name a source yet."""
+        text = self.draft.render(entries).encode()
+        plan = planfile.read_unchecked(text, self.file, base=self.file.parent.absolute())
+        return open_sources(naming_timeout_option(plan), sys.stderr)
+
+    def run_plan(self, found: FoundObjects, yes: bool, output: str) -> None:
+        """Write the plan into the state directory, and run it with the objects that were found."""
+        output_file.write(self.file, self.draft.render(found.entries), False)
+        run_plan(self.file, yes, None, (), output, objects=found.parcel)
+
+    def write_plan(self, found: FoundObjects, force: bool, output: str) -> None:
+        """Write the plan for ``-o``, and print the command that runs it."""
+        text = self.draft.render(found.entries)
+        planfile.read(text.encode(), self.file, repairs=True)
+        output_file.write(self.file, text, force)
+        note = "asks before it changes anything"
+        run_step = NextStep(format_command(t"runbook run {self.file}"), note)
+        document = {"plan": str(self.file), "next": [run_step.command], "next_notes": [note]}
+        lines = [f"Wrote {self.file}. Nothing was changed.", *format_closing("", "", (run_step,))]
+        show(document, "\n".join(lines), output)
+
+
+def build_request(
+    verb: str,
+    plan: Path | None,
+    hosts: tuple[str, ...],
+    login: LoginOptions,
+    snapshot: str = "",
+    out: Path | None = None,
+) -> InitRequest:
+    """Return the hosts and the logins from the options, and from the team's plan. Raises UsageError and Refused."""
+    if not (plan or hosts):
+        raise missing_host_error(f"If you have a restore plan, give it as --plan FILE, or set {PLAN_VARIABLE}.")
+    request = InitRequest(hosts, parse_login(login), snapshot, out, verb=verb)
+    return with_team_plan(request, plan, login) if plan else request
+
+
+@contextlib.contextmanager
+def open_cluster(request: InitRequest) -> Iterator[Cluster]:
+    """Ask the hosts how they are set up. Within the block, the backups of the team's plan can be read."""
+    process.outlive_terminal()
+    origin = request.origin
+    with process.interrupt_on_signals(), origin.opening_backups() if origin else contextlib.nullcontext():
+        # in another thread, because no store is reached from a lab's network
+        draft = run_in_thread(lambda: repair_writer.draft_undelete(request)).result()
+        yield Cluster(draft, origin.plan.snapshot if origin else None, request.out or _choose_plan_path(request.verb))
+
+
+def _choose_plan_path(verb: str) -> Path:
     """Return a free name in the state directory, for a plan that is run at once."""
     directory = state_dir() / "plans"
     directory.mkdir(mode=0o700, exist_ok=True)
-    file = directory / f"{verb}-{datetime.now(UTC):%Y%m%dt%H%M%S}z.yaml"
-    return output_file.find_free_name(file) if file.exists() else file
-
-
-def show_written_plan(file: Path, note: str, output: str) -> None:
-    """Print the result of ``-o``. ``note`` is for the command that runs the plan."""
-    run_step = NextStep(format_command(t"runbook run {file}"), note)
-    document = {"plan": str(file), "next": [run_step.command], "next_notes": [note]}
-    show(document, "\n".join([f"Wrote {file}. Nothing was changed.", *format_closing("", "", (run_step,))]), output)
+    return directory / f"{verb}-{datetime.now(UTC):%Y%m%dt%H%M%S}z-{secrets.token_hex(2)}.yaml"

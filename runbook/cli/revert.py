@@ -1,38 +1,36 @@
 """Undo a bad change, with no outage."""
 
-import contextlib
 import sys
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import UTC, datetime
-from functools import partial as bind  # `partial` is an option
 from pathlib import Path
 
 import click
 
-from runbook.base import process
-from runbook.base.background import run_in_thread
-from runbook.base.errors import NextStep, NoSuchState, NotFound, RepeatCommand, UsageError
+from runbook.base.errors import NextStep, NotFound, RepeatCommand, UsageError
+from runbook.base.text import visible
 from runbook.cli import object_plans
+from runbook.cli.confirm import ask_yes_or_no
 from runbook.cli.log_options import with_log_options
-from runbook.cli.login_options import missing_host_error
-from runbook.cli.object_plans import choose_plan_path
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
-from runbook.cli.run import run_plan
-from runbook.cli.team_plan import with_team_plan
-from runbook.plan.file import load as planfile
-from runbook.plan.file.builder import naming_timeout_option
+from runbook.cli.team_plan import find_team_plan
 from runbook.plan.login_options import LoginOptions
 from runbook.plan.object_name import parse_objects
-from runbook.plan.plan import Plan
-from runbook.plan.recovery_url import BEFORE_DELETE, is_before, normalize_moment, normalize_until
+from runbook.plan.recovery_url import (
+    BEFORE_DELETE,
+    MEMBERS_URL,
+    is_before,
+    normalize_moment,
+    normalize_until,
+    with_until,
+)
 from runbook.plan.repairs import ALL_OBJECTS, Revert
-from runbook.revert.preparation import revert_sources
-from runbook.revert.preparation.deleted_objects import capture_deleted_objects
-from runbook.revert.preparation.revert_search import RevertSearch
-from runbook.triage.plan_writing import output_file, repair_writer
-from runbook.triage.plan_writing.init import InitRequest, parse_login
-from runbook.triage.plan_writing.surveying import describe_missed_backups
+from runbook.revert.changes.related import RelatedChange
+from runbook.revert.preparation.change_search import ChangeSearch
+from runbook.revert.preparation.lost_work_sources import list_candidates
+from runbook.revert.preparation.search import find_objects, take_first
+from runbook.revert.view.change_details import format_related
+from runbook.triage.plan_writing import output_file
 
 
 def _parse_moment(_context: click.Context, option: click.Parameter, text: str | None) -> str:
@@ -60,6 +58,15 @@ def _parse_moment(_context: click.Context, option: click.Parameter, text: str | 
     metavar="NUMBER",
     help="Undo the writes of this change, and no others. `runbook history` lists the changes. You can give several.",
 )
+@click.option(
+    "--keep",
+    "kept",
+    type=click.IntRange(min=1),
+    multiple=True,
+    metavar="NUMBER",
+    help="With --change: this related change is not a part of the mistake, so it stays in force. You can give several.",
+)
+@click.option("--keep-new", is_flag=True, help="With --change: do not delete the objects that the change has created.")
 @click.option(
     "--to",
     metavar="MOMENT",
@@ -101,6 +108,8 @@ def revert(
     names: tuple[str, ...],
     namespace: str,
     changes: tuple[int, ...],
+    kept: tuple[int, ...],
+    keep_new: bool,
     to: str,
     through: str,
     run_id: str | None,
@@ -120,8 +129,11 @@ def revert(
     """Put objects back into an earlier state, through the API. There is no outage, and later work is kept.
 
     runbook puts back the fields that the mistake has changed, and creates the objects that it has deleted. It then
-    waits until the workloads have recovered. It deletes nothing but a StatefulSet's stuck pods. It lists the objects
-    that are new, with a command that deletes those without data.
+    waits until the workloads have recovered. With --change, it also deletes the objects that the change has created,
+    unless they may have data. The result names whatever is left for you to do.
+
+    If another change may be a part of the same mistake, runbook asks whether to revert it too. With --yes or without a
+    terminal, it refuses until you have given that change's number to --change or to --keep.
 
     With --change or --through, an object is a conflict if one of the mistake's fields has changed again. It is left
     alone, and the command ends with 7. Otherwise, every difference is reverted, so you must give OBJECT or -n.
@@ -132,8 +144,10 @@ def revert(
         _require_fitting_options(to, through, run_id, snapshot, has_objects=bool(names or namespace))
     elif to or through or run_id is not None:
         raise click.UsageError("--change says which writes to undo, so remove --to, --through and --run")
-    if not (plan or hosts):
-        raise missing_host_error("If you have a restore plan, give it as --plan FILE.")
+    if kept and not changes:
+        raise click.UsageError("--keep is about the changes that are related to --change, so give --change too")
+    if both := set(kept).intersection(changes):
+        raise click.UsageError(f"the change {min(both)} cannot be both reverted and kept")
     template = Revert(
         "",
         through=through,
@@ -141,36 +155,42 @@ def revert(
         store_endpoint=endpoint,
         store_region=region,
         partial=partial,
+        delete_new=bool(changes) and not keep_new,
     )
     entries = [replace(template, target=target) for target in _parse_targets(names, namespace)]
-    request = InitRequest(hosts, parse_login(login_options), snapshot, out, verb="revert")
-    if plan:
-        request = with_team_plan(request, plan, login_options)
+    plan = find_team_plan(plan, hosts)
+    request = object_plans.build_request("revert", plan, hosts, login_options, snapshot, out)
     output_file.require_writable(out, force)
-    process.outlive_terminal()
-    opening_backups = request.origin.opening_backups() if request.origin else contextlib.nullcontext()
-    with process.interrupt_on_signals(), opening_backups:
-        # in another thread, because no store is reached from a lab's network
-        draft = run_in_thread(lambda: repair_writer.draft_undelete(request)).result()
-        reversion = _Reversion(request, replace(draft, typed_source=""))
-        backups = request.origin.plan.snapshot if request.origin else None
-        gaps = describe_missed_backups(draft.hosts)
-        search = RevertSearch(entries, reversion.read_plan, backups, draft.hosts, gaps, sys.stderr)
-        if changes:
-            listing = RepeatCommand.with_verb(
-                "history", {"PLAN": plan, "--host": None} if plan else {}, "lists the changes"
-            )
-            search, found = search.for_changes(set(changes), listing)
-            sources = search.list_for_changes(found, draft.typed_source)
-        else:
-            sources = search.list_for_run(run_id) if run_id else search.list_for_moment(to, draft.typed_source)
-        use = bind(reversion.write, out, force, output) if out else bind(reversion.run, yes, output)
+    with object_plans.open_cluster(request) as cluster:
+        source = cluster.draft.typed_source or MEMBERS_URL
+        entries = [replace(entry, source=with_until(source, to) if to else source) for entry in entries]
         try:
-            search.try_each(sources, use, reversion.suggest_source(has_moment=bool(to or changes)))
+            with cluster.open_sources(entries) as sources:
+                if changes:
+                    search = ChangeSearch(sources, cluster.backups, changes, _list_changes_command(plan))
+                    found = search.find(kept, _ask_to_include if sys.stdin.isatty() and not yes else None)
+                elif run_id:
+                    found = take_first(sources, list_candidates(run_id, sources.plan, cluster.backups))
+                else:
+                    found = find_objects(sources, None if request.snapshot else cluster.backups)
         except NotFound as error:
             nearest = object_plans.suggest_nearest_name(error, entries)
             error.next = (nearest or RepeatCommand.changing({}, "after correcting the name"),)
             raise
+        if out:
+            cluster.write_plan(found, force, output)
+        else:
+            cluster.run_plan(found, yes, output)
+
+
+def _ask_to_include(related: RelatedChange) -> bool:
+    click.echo(visible("\n".join(format_related(related))), err=True)
+    return ask_yes_or_no(f"Revert change {related.change.number} too?")
+
+
+def _list_changes_command(plan: Path | None) -> NextStep:
+    hosts = {"PLAN": plan, "--host": None} if plan else {}
+    return RepeatCommand.with_verb("history", {"--change": None, **hosts}, "lists the changes")
 
 
 def _require_fitting_options(to: str, through: str, run_id: str | None, snapshot: str, *, has_objects: bool) -> None:
@@ -208,42 +228,3 @@ def _parse_targets(names: tuple[str, ...], namespace: str) -> list[str]:
         if name.lacks_namespace:
             raise click.UsageError(f"{name} {name.fault}")
     return [str(name) for name in dict.fromkeys(parsed)]
-
-
-@dataclass(frozen=True)
-class _Reversion:
-    """Turns the entries for one source into a plan, and runs or writes that plan."""
-
-    request: InitRequest
-    draft: repair_writer.UndeleteDraft
-
-    def run(self, yes: bool, output: str, entries: Sequence[Revert]) -> None:
-        """Run the plan."""
-        file = choose_plan_path(Revert.verb)
-        output_file.write(file, self.draft.render(entries), False)
-        try:
-            run_plan(file, yes, None, (), output, has_timeout_option=True)
-        except NoSuchState, NotFound:
-            file.unlink(missing_ok=True)
-            raise
-
-    def write(self, file: Path, force: bool, output: str, entries: Sequence[Revert]) -> None:
-        """Write the plan to a file, once its source has proved to have the objects."""
-        plan = self.read_plan(entries)
-        capture_deleted_objects(plan, sys.stderr, save_copies=False)
-        output_file.write(file, self.draft.render(entries), force)
-        note = "asks before it changes anything"
-        if revert_sources.needs_own_history(plan):
-            note = "do this at once, because etcd's next compaction removes the earlier state"
-        object_plans.show_written_plan(file, note, output)
-
-    def read_plan(self, entries: Sequence[Revert]) -> Plan:
-        """Return the plan with these entries."""
-        plan, _ = planfile.read(self.draft.render(entries).encode(), choose_plan_path(Revert.verb), repairs=True)
-        return naming_timeout_option(plan)
-
-    def suggest_source(self, *, has_moment: bool) -> NextStep:
-        """Return the next step if no source has the state. It keeps the moments, so that it selects no more."""
-        if has_moment and not self.request.snapshot:
-            return RepeatCommand.changing({"--snapshot": "URL"}, "replace URL with a backup from before the mistake")
-        return RepeatCommand.changing({}, "after correcting the moments or the source")

@@ -26,7 +26,7 @@ from runbook.operate.selection import later_refusal
 from runbook.operate.view.preview.own_steps import format_announcement
 from runbook.plan.file import load as planfile
 from runbook.plan.file.builder import naming_timeout_option
-from runbook.plan.plan import Plan
+from runbook.plan.plan import Plan, RepairPlan
 from runbook.plan.time_limit import COMMAND_TIMEOUT_OPTION_OR_KEY
 
 
@@ -101,15 +101,16 @@ def run_plan(
     options: StepOptions = NO_OPTIONS,
     ignored_checks: tuple[str, ...] = (),
     *,
-    has_timeout_option: bool = False,
+    objects: bytes = b"",
 ) -> None:
     """Load the plan, ask, and carry it out.
 
-    ``has_timeout_option`` says whether the typed command takes ``--command-timeout``.
+    ``objects`` are what `revert` or `undelete` has found for the plan. Those commands take ``--command-timeout``.
     """
     with later_refusal.noting_refusal(plan):
         loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
-        if has_timeout_option:
+        if objects and isinstance(loaded_plan, RepairPlan):
+            loaded_plan = replace(loaded_plan, deleted_objects=objects)
             loaded_plan = naming_timeout_option(loaded_plan, COMMAND_TIMEOUT_OPTION_OR_KEY)
         for warning in warnings:
             click.echo(visible("\n".join(Screen.current().wrap(str(warning)))), err=True)

@@ -1,9 +1,14 @@
 """The team's restore plan, for the commands that take their hosts, logins and backups from it."""
 
 import contextlib
+import os
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+import click
+
+from runbook.base.text import visible
 from runbook.hosts.connecting import require_local_node_is_here
 from runbook.operate.selection.plan_handle import load_handle
 from runbook.plan.file import load as planfile
@@ -12,6 +17,17 @@ from runbook.plan.login_options import LoginOptions
 from runbook.plan.plan import RestorePlan
 from runbook.triage.plan_writing.init import InitRequest
 from runbook.triage.plan_writing.origin import Origin
+
+PLAN_VARIABLE = "RUNBOOK_PLAN"
+
+
+def find_team_plan(typed_plan: Path | None, hosts: Sequence[str]) -> Path | None:
+    """Return the typed plan. If neither a plan nor a host was typed, return the plan that the environment names."""
+    name = os.environ.get(PLAN_VARIABLE)
+    if typed_plan or hosts or not name:
+        return typed_plan
+    click.echo(visible(f"Using the plan {name}, from {PLAN_VARIABLE}."), err=True)
+    return Path(name).expanduser()
 
 
 def with_team_plan(request: InitRequest, file: Path, typed_login: LoginOptions) -> InitRequest:

@@ -16,7 +16,7 @@ from runbook.cli.error_advice import add_advice
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import hosts_or_this_machine, with_host_options
 from runbook.cli.options import OUTPUT, parse_since
-from runbook.cli.team_plan import with_team_plan
+from runbook.cli.team_plan import find_team_plan, with_team_plan
 from runbook.control_plane.facts import saved
 from runbook.operate.view.progress import waiting
 from runbook.plan.file import load as planfile
@@ -121,13 +121,14 @@ def triage(
 
     PLAN is your team's restore plan. Triage takes the hosts, logins and backups from it. If triage writes a new restore
     plan, that plan keeps the name, custom steps, checks and webhooks of PLAN. Options on the command line override
-    PLAN, and --host adds a host.
+    PLAN, and --host adds a host. If you give neither PLAN nor a host, $RUNBOOK_PLAN names the plan.
     """
     if facts and (plan or hosts or snapshot or deep):
         raise click.UsageError("--facts uses only that file, so leave out PLAN, hosts, --snapshot and --deep")
     if facts:
         report = replay(saved.read(facts), facts)
     else:
+        plan = find_team_plan(plan, hosts)
         request = InitRequest(
             hosts if plan else hosts_or_this_machine(hosts, "If you have a restore plan, type `runbook triage PLAN`."),
             parse_login(login_options),

@@ -50,6 +50,8 @@ def start_run(
     ``confirm`` shows a summary, and raises if the responder declines. Without it, only ``yes`` covers a cluster that
     comes back during the preparation. The checks are the engine's first step, unless consent depends on them.
     """
+    if extension_of(prepared.plan).reads_source_first:
+        return _start_revert(prepared, make_progress, confirm)
     if prepared.plan.repair:
         return _start_repair(prepared, make_progress, confirm)
     with snapshot_supply.local_snapshot(prepared.plan, sys.stderr) as plan:
@@ -82,30 +84,50 @@ def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> Seque
 
 def _start_repair(
     prepared: PreparedRun, make_progress: Callable[[], ProgressView], confirm: Callable[[str], None] | None
-) -> Finished | NoRunNeeded:
-    """Create the run of a repair and carry it out, unless there is nothing to undelete.
+) -> Finished:
+    """Create the run of a repair, and carry it out. With ``confirm``, the checks run before the question."""
+    plan = prepared.plan
+    prepared, previewed_digest = _prepare_entries(prepared, plan)
+    consent = Consent(confirm)
+    findings = None
+    if confirm:
+        findings = _require_passing_checks(prepared, plan)
+        _ask_about_entries(prepared, plan, consent, findings)
+    return _create_and_run(prepared, plan, make_progress(), consent, findings, previewed_digest)
 
-    With ``confirm``, the checks run before the question. The checks of an undelete always run first, because its
-    objects may already exist.
-    """
+
+def _start_revert(
+    prepared: PreparedRun, make_progress: Callable[[], ProgressView], confirm: Callable[[str], None] | None
+) -> Finished | NoRunNeeded:
+    """Create the run of a revert or an undelete, and carry it out. The checks may find that nothing is left to do."""
     extension = extension_of(prepared.plan)
     plan = extension.complete_plan(prepared.plan)
-    prepared = approval.require_approved_content(prepared, plan)
-    previewed_digest = prepared.digest
-    prepared = replace(prepared, inputs=exclude_silent_hosts(plan, prepared.inputs))
+    prepared, previewed_digest = _prepare_entries(prepared, plan)
+    findings = _require_passing_checks(prepared, plan)
+    if result := extension.end_without_run(plan, findings):
+        return NoRunNeeded(result)
     consent = Consent(confirm)
-    early_findings = None
-    if confirm or extension.reads_source_first:
-        verdict = run_first_checks(plan, prepared.inputs, before_run=True)
-        if refusal := verdict.build_refusal():
-            raise refusal
-        if result := extension.end_without_run(plan, verdict.findings):
-            return NoRunNeeded(result)
-        if confirm:
-            question = repair_view.format_prompt(plan, prepared.inputs, prepared.procedure, verdict.findings)
-            consent.put_question(question, verdict.findings)
-        early_findings = verdict.findings
-    return _create_and_run(prepared, plan, make_progress(), consent, early_findings, previewed_digest)
+    if confirm:
+        _ask_about_entries(prepared, plan, consent, findings)
+    return _create_and_run(prepared, plan, make_progress(), consent, findings, previewed_digest)
+
+
+def _prepare_entries(prepared: PreparedRun, plan: Plan) -> tuple[PreparedRun, str]:
+    """Return the run without its silent hosts, and the digest that a preview has shown with them."""
+    prepared = approval.require_approved_content(prepared, plan)
+    return replace(prepared, inputs=exclude_silent_hosts(plan, prepared.inputs)), prepared.digest
+
+
+def _require_passing_checks(prepared: PreparedRun, plan: Plan) -> Sequence[Finding]:
+    verdict = run_first_checks(plan, prepared.inputs, before_run=True)
+    if refusal := verdict.build_refusal():
+        raise refusal
+    return verdict.findings
+
+
+def _ask_about_entries(prepared: PreparedRun, plan: Plan, consent: Consent, findings: Sequence[Finding]) -> None:
+    question = repair_view.format_prompt(plan, prepared.inputs, prepared.procedure, findings)
+    consent.put_question(question, findings)
 
 
 def _create_and_run(

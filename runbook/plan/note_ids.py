@@ -4,6 +4,7 @@ SOURCE = "source"
 DELETED_TWICE = "deleted-twice"
 OTHER_CLUSTER = "other-cluster"
 UNKNOWN_CLUSTER = "unknown-cluster"
+BARE_BACKUP = "bare-backup"
 MEANWHILE = "meanwhile"
 CHANGES = "changes"
 NEW = "new"
@@ -18,12 +19,15 @@ BRAKES_KEPT = "brakes-kept"
 KEPT_VALUES = (NOT_SCALED_DOWN, POLICY_KEPT, SIZE_KEPT, VERSIONS_KEPT, REPLICAS_KEPT, RECORDS_KEPT)
 """The result repeats these. The note about brakes has a command, so it is a task anyway."""
 UNATTRIBUTED = "unattributed"
+UNDECIDED = "unattributed-changes"
 HELM_TASK = "helm-task"
 DELETED_PODS = "deleted-pods"
 GITOPS = "gitops"
 MISTAKE_RETURNS = "mistake-returns"
 
 TASKS = (
+    UNDECIDED,
+    BARE_BACKUP,
     HELM_TASK,
     NEW_WITH_DATA,
 )

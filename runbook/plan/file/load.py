@@ -83,7 +83,11 @@ def load(path: Path, *, base: Path | None = None, repairs: bool = False) -> Plan
 
 def load_validated_copy(path: Path, *, base: Path) -> Plan:
     """Load a run's copy of a plan that is known to be valid. The validator is slow to import."""
-    data = _read_file(path)
+    return read_unchecked(_read_file(path), path, base=base)
+
+
+def read_unchecked(data: bytes, path: Path, *, base: Path) -> Plan:
+    """Build a restore or a repair from text that runbook has written itself, without the schema and the rules."""
     tree, _ = parse(data)
     kind = determine_kind(tree, (RESTORE, REPAIR))
     if isinstance(kind, Fault):

@@ -10,21 +10,17 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from runbook.base import typed_command
-from runbook.base.errors import NoSuchState, Refused, RepeatCommand
+from runbook.base.errors import NoSuchState, Refused
 from runbook.plan.revision_list import RevisionList
 from runbook.revert.deletions.history import DeletionHistory
 from runbook.revert.merge.field_sets import find_shape
 from runbook.revert.merge.merging import Merge
 from runbook.revert.parcel.helm import release_of_record
-from runbook.revert.parcel.parcel import ParcelNote
 from runbook.snapshots.etcd_files.format.protobuf import is_terminating
 from runbook.snapshots.etcd_files.objects.decoding import Decoded, Json, decode
 from runbook.snapshots.etcd_files.objects.index import Index, WantedKeys, read_entries
 from runbook.snapshots.etcd_files.objects.key_table import EntryLocation, KeyTable
 from runbook.snapshots.members.recovery.keyspace import KeyChange
-
-_MAX_NAMED_CHANGES = 10
 
 
 class _Version(NamedTuple):
@@ -183,18 +179,3 @@ def _note_spans(
         after = newest_first.pop().after if continues else version
         newest_first.append(_Span(version._replace(place=None), after))
         wanting_predecessor.add(key)
-
-
-def describe_unattributed_changes(changes: Sequence[str]) -> ParcelNote:
-    """Return the warning about the changes in a plan's `unattributed`. It is no task, because they may be meant."""
-    numbers = [change.partition(":")[0] for change in changes]
-    named = "; ".join(f"change {change}" for change in changes[:_MAX_NAMED_CHANGES])
-    more = f"; and {len(changes) - _MAX_NAMED_CHANGES} more" if len(changes) > _MAX_NAMED_CHANGES else ""
-    saw = f"not reverted, because nothing shows who has made them at that time: {named}{more}"
-    do = "if they are part of the mistake, decline, and "
-    if typed_command.current().takes("--change"):
-        do += f"type `{RepeatCommand.adding({'--change': numbers}).command}`"
-    else:
-        options = " ".join(f"--change {number}" for number in numbers)
-        do += f"add `{options}` to the `runbook revert` command that has written this plan"
-    return ParcelNote("unattributed-changes", saw, do)

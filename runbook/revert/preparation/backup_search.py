@@ -3,29 +3,29 @@
 The places are the backups of the team's plan, those on the hosts, and the data that restores have replaced.
 """
 
+import itertools
 import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from functools import cached_property
 from pathlib import Path
-from typing import NamedTuple, TextIO
+from typing import NamedTuple
 from urllib.parse import quote
 
-from runbook.base.errors import NotFound, Refused, UsageError
-from runbook.base.text import visible
+from runbook.base.errors import FinalRefusal, NextStep, NotFound, Refused, RepeatCommand, RunbookError, UsageError
 from runbook.control_plane.facts.records import HostFacts
 from runbook.operate.forks.replaced_data import find_replaced_data
 from runbook.plan import note_ids
 from runbook.plan.file.sources import store_file_url
 from runbook.plan.host_paths import is_within
 from runbook.plan.plan import Plan, RestorePlan, Snapshot
-from runbook.plan.recovery_url import BEFORE_DELETE, with_until
-from runbook.plan.repairs import Undelete
-from runbook.plan.snapshot_url import LATEST
+from runbook.plan.recovery_url import BEFORE_DELETE, snapshot_part, with_until
+from runbook.plan.repairs import Revert, Undelete
+from runbook.plan.snapshot_url import LATEST, is_store_reference
 from runbook.plan.times import parse_time
-from runbook.revert.apply import cluster_objects
-from runbook.revert.preparation.deleted_objects import open_sources
 from runbook.revert.preparation.deletion_sources import DeletionSources
+from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.members.recovery.rebuild import refusing_damage
 from runbook.snapshots.sources.copies.in_store import STRANGE_OWNER
 from runbook.snapshots.sources.copies.search import WORK_DIRECTORIES, Listing
@@ -44,6 +44,10 @@ class BackupPlace:
 
     url: str
     is_store: bool = False
+    is_planned: bool = False
+    """The team's plan names it, so it need not prove that it belongs to this cluster."""
+    is_replaced: bool = False
+    """It is data that a restore has replaced."""
 
     @property
     def newest(self) -> str:
@@ -51,9 +55,34 @@ class BackupPlace:
         return f"{self.url}?{LATEST}" if self.is_store else self.url
 
 
+@dataclass(frozen=True)
+class Backups:
+    """The backups that a command knows of. ``planned`` is the source of the team's plan."""
+
+    planned: Snapshot | None = None
+    hosts: Sequence[HostFacts] = ()
+    gaps: Sequence[str] = ()
+    """Why the hosts may have more backups than were found."""
+
+    @property
+    def planned_places(self) -> list[BackupPlace]:
+        """The place that the team's plan names, if it names one."""
+        place = place_of_plan(self.planned) if self.planned else None
+        return [place] if place else []
+
+    def list_host_places(self, before: datetime | None = None) -> list[BackupPlace]:
+        """Return the other places on the hosts, in the order of :func:`places_on_hosts`."""
+        planned = {place.newest for place in self.planned_places}
+        return [place for place in places_on_hosts(self.hosts, before) if place.newest not in planned]
+
+    def to_restore_plan(self, plan: Plan) -> RestorePlan:
+        """Return the hosts of this plan with the team's backups, for code that reads both."""
+        return RestorePlan(**plan.common_fields(), snapshot=self.planned or Snapshot("", Path()))
+
+
 class _Found(NamedTuple):
     revision: int
-    source: str
+    entry: Undelete
 
 
 def place_of_plan(snapshot: Snapshot) -> BackupPlace | None:
@@ -62,7 +91,7 @@ def place_of_plan(snapshot: Snapshot) -> BackupPlace | None:
     if not place:
         return None
     url = place if "://" in place else f"file://{quote(place)}"
-    return BackupPlace(url, is_store=bool((snapshot.base or snapshot).store))
+    return BackupPlace(url, is_store=bool((snapshot.base or snapshot).store), is_planned=True)
 
 
 def places_on_hosts(hosts: Sequence[HostFacts], before: datetime | None = None) -> list[BackupPlace]:
@@ -86,14 +115,6 @@ def places_on_hosts(hosts: Sequence[HostFacts], before: datetime | None = None) 
     return list(dict.fromkeys(place for _, place in dated))
 
 
-def places_of_replaced_data(plan: Plan, backups: Snapshot | None, stream: TextIO) -> list[BackupPlace]:
-    """Return the data that restores have replaced, the newest first. ``backups`` is the source of the team's plan."""
-    listing = find_replaced_data(RestorePlan(**plan.common_fields(), snapshot=backups or Snapshot("", Path())))
-    for problem in listing.problems:
-        _warn(f"the work that restores have lost is searched for only on the hosts. {problem}", stream)
-    return [BackupPlace(source) for data in listing.found for source in data.sources]
-
-
 def _may_have_strangers_files(folder: str, listing: Listing) -> bool:
     """Return True if an unprivileged account could have written files in this folder.
 
@@ -102,102 +123,136 @@ def _may_have_strangers_files(folder: str, listing: Listing) -> bool:
     return folder in WORK_DIRECTORIES or any(hit.exposed and is_within(hit.path, folder) for hit in listing.hits)
 
 
-def find_sources(
-    plan: Plan,
-    entries: Sequence[Undelete],
-    planned: BackupPlace | None,
-    on_hosts: Sequence[BackupPlace],
-    replaced: Sequence[BackupPlace],
-    stream: TextIO,
-) -> dict[str, str]:
-    """Return the source with the newest state of each entry's object, by its target, as far as there is one.
-
-    Raises Refused and UsageError if the ``planned`` backups cannot be read, because they may have a newer state.
-    """
-    source_by_target = {}
-    with open_sources(plan, stream) as sources:
-        for entry in entries:
-            found = [_look_in(planned, entry, sources, stream, is_planned=True)] if planned else []
-            found += [_look_in_turn(places, entry, sources, stream) for places in (replaced, on_hosts)]
-            if best := max(filter(None, found), key=lambda candidate: candidate.revision, default=None):
-                source_by_target[entry.target] = best.source
-    return source_by_target
+def with_access[Entry: Undelete](entry: Entry, planned: Snapshot | None) -> Entry:
+    """Give an entry whose source is a store the key and the endpoint that the team's plan has for it."""
+    if not (planned and is_store_reference(snapshot_part(entry.source))):
+        return entry
+    entry = replace(entry, identity_file=str(planned.identity_file or ""))
+    if planned.store and planned.store.url.partition("://")[0] == entry.source.partition("://")[0]:
+        endpoint = entry.store_endpoint or planned.store.endpoint_option
+        return replace(entry, store_endpoint=endpoint, store_region=entry.store_region or planned.store.region)
+    return entry
 
 
-def find_moment_on_hosts(plan: Plan, moment: str, hosts: Sequence[HostFacts], stream: TextIO) -> str:
-    """Return a backup on the hosts, with the log that leads from it to this moment; "" if there is none."""
-    is_time = not (moment.isdecimal() or moment.startswith(BEFORE_DELETE))
-    places = places_on_hosts(hosts, parse_time(moment) if is_time else None)
-    if not places:
-        return ""
-    entry = cluster_objects.revert_entries(plan)[0]
-    with open_sources(plan, stream) as sources:
-        for place in places[:MAX_PLACES]:
+@dataclass
+class BackupSearch:
+    """One command's search of the backups."""
+
+    sources: DeletionSources
+    backups: Backups
+
+    def list_sources_at(self, moment: str, entry: Revert) -> Iterator[str]:
+        """Yield the sources that may have the state at a moment. A place is opened only when its turn has come."""
+        is_time = not (moment.isdecimal() or moment.startswith(BEFORE_DELETE))
+        for place in itertools.chain.from_iterable(self._list_groups(parse_time(moment) if is_time else None)):
             source = with_until(place.newest, moment)
-            try:
-                with refusing_damage():
-                    history = sources.open_history(source, entry)
-                    notes = [*sources.notes_for(history), *sources.list_cluster_doubts(history.index(0), place.url)]
-            except (Refused, UsageError) as error:
-                _warn(f"{place.url} does not lead to {moment}: {error.message}", stream)
-                continue
-            if not (objections := [note for note in notes if note["id"] in _DOUBTS]):
-                return source
-            _warn(f"a backup is not used: {objections[0]['saw']}", stream)
-    if unread := places[MAX_PLACES:]:
-        _warn(f"{unread[0].url} and any older copies were not searched for {moment}", stream)
-    return ""
+            if place.is_planned or self._is_trusted(place, self._with_source(entry, source)):
+                yield source
 
+    def find_deleted(self, entry: Undelete) -> Undelete | None:
+        """Return the entry with the source that has the newest state of its object; None if no source has it.
 
-def _look_in_turn(
-    places: Sequence[BackupPlace], entry: Undelete, sources: DeletionSources, stream: TextIO
-) -> _Found | None:
-    for place in places[:MAX_PLACES]:
+        Raises FinalRefusal if the backups of the plan cannot be read, because they may have a newer state.
+        """
+        found = (self._look_in_turn(places, entry) for places in self._groups)
+        best = max(filter(None, found), key=lambda candidate: candidate.revision, default=None)
+        return best.entry if best else None
+
+    @cached_property
+    def _groups(self) -> list[list[BackupPlace]]:
+        return [list(places) for places in self._list_groups()]
+
+    def _list_groups(self, before: datetime | None = None) -> Iterator[list[BackupPlace]]:
+        """Yield the places of each kind, the newest first."""
+        yield self.backups.planned_places
+        for gap in self.backups.gaps:
+            self.sources.warn(gap)
+        yield self._limit(self.backups.list_host_places(before))
+        listing = find_replaced_data(self.backups.to_restore_plan(self.sources.plan))
+        for problem in listing.problems:
+            self.sources.warn(f"the work that restores have lost is searched for only on the hosts. {problem}")
+        yield self._limit([BackupPlace(url, is_replaced=True) for data in listing.found for url in data.sources])
+
+    def _limit(self, places: list[BackupPlace]) -> list[BackupPlace]:
+        if unread := places[MAX_PLACES:]:
+            self.sources.warn(f"{unread[0].url} and any older copies are not searched")
+        return places[:MAX_PLACES]
+
+    def _with_source[Entry: Undelete](self, entry: Entry, source: str) -> Entry:
+        return with_access(replace(entry, source=source), self.backups.planned)
+
+    def _is_trusted(self, place: BackupPlace, entry: Revert) -> bool:
+        """Return True if the entry's source can be opened, and proves to be of this cluster."""
+        sources = self.sources
         try:
-            if found := _look_in(place, entry, sources, stream, is_planned=False):
-                return found
+            with refusing_damage():
+                history = sources.open_history(entry.source, entry)
+                notes = [*sources.notes_for(history), *sources.list_cluster_doubts(history.index(0), place.url)]
         except (Refused, UsageError) as error:
-            _warn(f"{place.url} could not be searched for {entry.target}: {error.message}", stream)
-    if unread := places[MAX_PLACES:]:
-        _warn(f"{unread[0].url} and any older copies were not searched for {entry.target}", stream)
-    return None
+            sources.warn(f"{place.url} does not lead to the earlier state: {error.message}")
+            return False
+        return not self._report_objections(place, notes)
+
+    def _report_objections(self, place: BackupPlace, notes: Sequence[Json]) -> set[str]:
+        """Return the IDs of the notes that speak against using this place, and warn of the first one."""
+        doubts = (note_ids.OTHER_CLUSTER,) if place.is_planned else _DOUBTS
+        objections = [note for note in notes if note["id"] in doubts]
+        if objections:
+            self.sources.warn(f"a backup is not used: {objections[0]['saw']}")
+        return {note["id"] for note in objections}
+
+    def _look_in_turn(self, places: Sequence[BackupPlace], entry: Undelete) -> _Found | None:
+        for place in places:
+            try:
+                if found := self._look_in(place, entry):
+                    return found
+            except (Refused, UsageError) as error:
+                if place.is_planned:
+                    raise self._unread_backups_error(entry, error) from error
+                self.sources.warn(f"{place.url} could not be searched for {entry.target}: {error.message}")
+        return None
+
+    def _look_in(self, place: BackupPlace, entry: Undelete) -> _Found | None:
+        """Return the source in this place that has the entry's object, and its revision; None if there is none.
+
+        A log has the object as it was at its deletion, and a backup has it only as it was earlier. But an object that
+        a restore has lost is in the last state of the replaced data.
+        """
+        in_order = [with_until(place.newest, BEFORE_DELETE + entry.target), place.newest]
+        for source in reversed(in_order) if place.is_replaced else in_order:
+            candidate = self._with_source(entry, source)
+            try:
+                (deletion,) = self.sources.find_deletions(candidate)
+            except NotFound:
+                continue
+            except Refused, UsageError:
+                if source == place.newest:
+                    raise
+                continue  # no log reaches the deletion
+            objections = self._report_objections(place, deletion.metadata.notes)
+            if not objections:
+                return _Found(deletion.metadata.revision, candidate)
+            if objections != {STRANGE_OWNER}:  # if only the log is a stranger's, the snapshot alone will do
+                return None
+        return None
+
+    def _unread_backups_error(self, entry: Undelete, cause: RunbookError) -> FinalRefusal:
+        others = [places[0] for places in self._groups if places and not places[0].is_planned]
+        return FinalRefusal(
+            f"etcd's history does not have {entry.target}, and the backups could not be searched: {cause.message}",
+            reference=cause.reference,
+            meaning="the backups that could not be read may have the newest state, so no other backup was taken",
+            next=(RepeatCommand.unchanged("after fixing the problem"), *map(suggest_backup, reversed(others))),
+        )
 
 
-def _look_in(
-    place: BackupPlace, entry: Undelete, sources: DeletionSources, stream: TextIO, *, is_planned: bool
-) -> _Found | None:
-    """Return the source in this place that has the entry's object, and its revision; None if there is none.
-
-    A backup that nobody has named is used only if it proves to be of this cluster.
-    """
-    doubts = (note_ids.OTHER_CLUSTER,) if is_planned else _DOUBTS
-    for source in _sources_in(place, entry):
-        try:
-            (deletion,) = sources.find_deletions(replace(entry, source=source))
-        except NotFound:
-            continue
-        except Refused, UsageError:
-            if source == place.newest:
-                raise
-            continue  # the store has no log that reaches the deletion
-        if objections := [note for note in deletion.metadata.notes if note["id"] in doubts]:
-            _warn(f"a backup is not used: {objections[0]['saw']}", stream)
-            if all(note["id"] == STRANGE_OWNER for note in objections):
-                continue  # if only the log is a stranger's, the snapshot alone will do
-            return None
-        return _Found(deletion.metadata.revision, source)
-    return None
+def suggest_backup(place: BackupPlace) -> NextStep:
+    """Return the typed command with this place as its source."""
+    note = "if the name is right: looks for the object in this backup"
+    return RepeatCommand.changing({"--snapshot": place.newest}, note)
 
 
-def _sources_in(place: BackupPlace, entry: Undelete) -> Iterator[str]:
-    """Yield the sources to try in this place: first a store's shipped log, and then the newest backup.
-
-    A shipped log has the object as it was at its deletion, and a snapshot has it only as it was earlier.
-    """
-    if place.is_store:
-        yield f"{place.url}?latest&until={quote(BEFORE_DELETE + entry.target, safe=':/')}"
-    yield place.newest
-
-
-def _warn(text: str, stream: TextIO) -> None:
-    print(visible(f"warning: {text}"), file=stream)
+def suggest_other_backup() -> NextStep:
+    """Return the typed command with a placeholder for its source."""
+    note = "if the name is right: replace URL with a backup that has the object"
+    return RepeatCommand.changing({"--snapshot": "URL"}, note)

@@ -1,4 +1,4 @@
-"""Secure the objects of an undelete before anything else, because etcd's next compaction drops them."""
+"""Log in to the host that has the cluster's keys, and give a plan its objects before anything else is done."""
 
 import contextlib
 from collections.abc import Iterator, Mapping, Sequence
@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TextIO
 
 from runbook.base.background import run_in_thread
-from runbook.base.errors import Halted, NextStep, NotFound, Refused, RepeatCommand, UsageError
+from runbook.base.errors import FinalRefusal, Halted, NextStep, NotFound, Refused, RepeatCommand, UsageError
 from runbook.base.pasting import format_command
 from runbook.base.references import references
 from runbook.control_plane.supervisors.encryption_keys import read_encryption_keys
@@ -25,10 +25,8 @@ from runbook.plan.states import FINISHED
 from runbook.plan.step import Command, Effect, Result, RunInputs, Target
 from runbook.plan.transport import READ_ONLY_CLAIM, Hosts
 from runbook.revert.apply import cluster_objects
-from runbook.revert.deletions.reading import ObjectReader
-from runbook.revert.preparation.deletion_choice import DeletionChooser
 from runbook.revert.preparation.deletion_sources import DeletionSources
-from runbook.revert.preparation.earlier_states import RevertReader
+from runbook.revert.preparation.search import find_objects
 from runbook.revert.saved.kept_copy import KeptCopy
 from runbook.snapshots.etcd_files.objects.encryption import EncryptionKey, load_keys
 from runbook.snapshots.etcd_files.objects.index import Index
@@ -55,53 +53,41 @@ def capture_deleted_objects(
     """
     if not (isinstance(plan, RepairPlan) and cluster_objects.undelete_entries(plan)) or find_missing_login_files(plan):
         return plan
+    try:
+        with open_sources(plan, stream, save_copies=save_copies) as sources:
+            return replace(plan, deleted_objects=find_objects(sources, approved_copies=approved_copies).parcel)
+    except NotFound as error:
+        edit_command = format_command(t"$EDITOR {plan.file}")
+        error.next = (NextStep(edit_command, f"correct the name {error.wanted}, or its `from:`"), *error.next)
+        raise
+
+
+@contextlib.contextmanager
+def open_sources(plan: Plan, stream: TextIO, *, save_copies: bool = True) -> Iterator[DeletionSources]:
+    """Yield what reads objects from any source, with the keys of the plan's host.
+
+    A refusal within the block gets its closing sentences here.
+    """
     target = cluster_objects.host_of(plan, RunInputs())
     try:
         with contextlib.closing(connect([target], READ_ONLY_CLAIM)) as hosts:
             ask = partial(_ask_in_thread, hosts, target)
             keys, secret = _read_keys_and_secret(ask, target)
-            if cluster_objects.revert_entries(plan):
-                with shared_copy.keeping_briefly(plan), contextlib.ExitStack() as stack:
-                    sources = DeletionSources(plan, keys, stack, stream, ObjectReader(ask, target))
-                    reader = RevertReader(sources, secret, save_copies=save_copies)
-                    return replace(plan, deleted_objects=reader.build_parcel(approved_copies))
-            is_legacy_run = approved_copies == {}  # its journal names no copy; a new run passes None
-            if is_legacy_run and (legacy_deletion := KeptCopy.for_plan(plan).open_deletion(secret)):
-                return replace(plan, deleted_objects=legacy_deletion.parcel)
             with shared_copy.keeping_briefly(plan), contextlib.ExitStack() as stack:
-                chooser = DeletionChooser(
-                    DeletionSources(plan, keys, stack, stream, ObjectReader(ask, target)),
-                    ask,
-                    secret,
-                    save_copies=save_copies,
-                )
-                return replace(plan, deleted_objects=chooser.build_parcel(approved_copies or {}))
+                sources = DeletionSources(plan, keys, secret, stack, stream, ask, save_copies)
+                try:
+                    yield sources
+                finally:
+                    if line := sources.describe_saved_copies():
+                        print(line, file=stream)
     except Refused as error:
-        is_compacted = error.reference in COMPACTION_REFUSALS and not all(
-            entry.source for entry in cluster_objects.undelete_entries(plan)
-        )
         error.facts = "nothing was changed"
-        if error.reference not in ("revert-empty", "revert-other-cluster"):  # the same command would fail again
+        if not isinstance(error, FinalRefusal):
+            has_sources = all(entry.source for entry in cluster_objects.undelete_entries(plan))
+            error.meaning = _NEEDS_BACKUP_TEXT if error.reference in COMPACTION_REFUSALS and not has_sources else ""
             error.next = (RepeatCommand.unchanged("after fixing the problem"),)
-        error.meaning = _NEEDS_BACKUP_TEXT if is_compacted else " ".join(references()[error.reference])
-        if isinstance(error, NotFound) and error.instead:
-            error.meaning = "these objects can come back without a backup"
-            error.next = (error.instead,)
-        elif isinstance(error, NotFound):
-            edit_command = format_command(t"$EDITOR {plan.file}")
-            error.next = (NextStep(edit_command, f"correct the name {error.wanted}, or its `from:`"), *error.next)
+        error.meaning = error.meaning or " ".join(references()[error.reference])
         raise
-
-
-@contextlib.contextmanager
-def open_sources(plan: Plan, stream: TextIO) -> Iterator[DeletionSources]:
-    """Yield what reads objects from any source, with the keys of the plan's host. Raises Refused."""
-    target = cluster_objects.host_of(plan, RunInputs())
-    with contextlib.closing(connect([target], READ_ONLY_CLAIM)) as hosts:
-        ask = partial(_ask_in_thread, hosts, target)
-        keys, _ = _read_keys_and_secret(ask, target)
-        with shared_copy.keeping_briefly(plan), contextlib.ExitStack() as stack:
-            yield DeletionSources(plan, keys, stack, stream, ObjectReader(ask, target))
 
 
 def capture_for_resume(plan: Plan, history: RunHistory, stream: TextIO) -> Plan:

@@ -8,12 +8,13 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import NamedTuple
 
-from runbook.base.errors import NotFound, Refused
+from runbook.base.errors import FinalRefusal, NextStep, NotFound, Refused
 from runbook.base.pasting import format_command
-from runbook.base.state_directory import DELETIONS_DAYS
-from runbook.base.text import list_briefly, plural, utc
+from runbook.base.text import list_briefly, listed, plural, utc, visible
 from runbook.plan import note_ids
+from runbook.plan.command_lines import undelete_command
 from runbook.plan.object_name import parse_object
+from runbook.plan.recovery_url import MEMBERS_URL, with_until
 from runbook.plan.repairs import Undelete
 from runbook.plan.step import Command
 from runbook.revert.apply import cluster_objects, volumes
@@ -23,11 +24,14 @@ from runbook.revert.deletions.packing import ParcelBuilder
 from runbook.revert.parcel import parcel, roles
 from runbook.revert.parcel.item import POD, ParcelItem, controller_of, digest, id_of
 from runbook.revert.parcel.parcel import ParcelNote
+from runbook.revert.preparation.backup_search import BackupSearch, suggest_other_backup
 from runbook.revert.preparation.deletion_sources import OWN_HISTORY, DeletionSources
+from runbook.revert.preparation.found_objects import FoundObjects
 from runbook.revert.preparation.recent_deletions import RecentDeletions
 from runbook.revert.saved import choice, migrations
 from runbook.revert.saved.choice import DeletionCandidate
 from runbook.revert.saved.kept_copy import KeptCopy
+from runbook.snapshots.etcd_files.format.object_names import kind_of
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.index import WantedKeys, label
 from runbook.snapshots.etcd_files.objects.lookup import resolve_names
@@ -45,28 +49,29 @@ class _Choice(NamedTuple):
 
 
 class DeletionChooser:
-    """``secret`` opens this cluster's copies. Unless ``save_copies`` is set, nothing is written."""
+    """Chooses the deletion for each entry of the plan. ``backups`` are searched for what etcd has forgotten."""
 
-    def __init__(self, sources: DeletionSources, ask: cluster_objects.Ask, secret: bytes, *, save_copies: bool) -> None:
+    def __init__(self, sources: DeletionSources, backups: BackupSearch | None) -> None:
         self._sources = sources
-        self._ask = ask
-        self._secret = secret
-        self._save_copies = save_copies
+        self._backups = backups
+        self._secret = sources.secret
+        self._save_copies = sources.saves_copies
         self._plan = sources.plan
         self._read_object = sources.reader.object
-        self._recent = RecentDeletions(sources, secret, save_copies=save_copies)
+        self._recent = RecentDeletions(sources)
         self._newer_format_errors: list[Refused] = []
         self._attempted_copies: set[KeptCopy] = set()
-        self._saved_now: list[DeletionCandidate] = []
-        self._saved_earlier: list[DeletionCandidate] = []
-        self._digests_cache: dict[Deletion, dict[str, str]] = {}
+        self._digests_cache: dict[tuple[Deletion, tuple[bytes, ...]], dict[str, str]] = {}
 
-    def build_parcel(self, approved_copies: Mapping[str, KeptCopy]) -> bytes:
-        """Return the parcel. One wrong name does not keep the other entries from being saved. Raises Refused."""
-        try:
-            choices = self._choose_for_all_entries(approved_copies)
-        finally:
-            self._report_saved_copies()
+    def find(self, approved_copies: Mapping[str, KeptCopy] | None) -> FoundObjects:
+        """Return the objects. One wrong name does not keep the other entries from being saved. Raises Refused."""
+        is_legacy_run = approved_copies == {}  # its journal names no copy
+        if is_legacy_run and (legacy_deletion := self._legacy_copy.open_deletion(self._secret)):
+            return FoundObjects(cluster_objects.undelete_entries(self._plan), legacy_deletion.parcel)
+        choices = self._choose_for_all_entries(approved_copies or {})
+        return FoundObjects([decision.entry for decision in choices], self._build_parcel(choices))
+
+    def _build_parcel(self, choices: Sequence[_Choice]) -> bytes:
         packing = ParcelBuilder(self._read_object, self._sources.keys, partial=cluster_objects.is_partial(self._plan))
         items_by_copy: dict[KeptCopy, list[ParcelItem]] = defaultdict(list)
         packing.foresee((decision.selected.deletion, decision.selected.keys) for decision in choices)
@@ -91,18 +96,15 @@ class DeletionChooser:
         return parcel.with_notes(packing.build(), notes)
 
     def _choose_for_all_entries(self, approved_copies: Mapping[str, KeptCopy]) -> list[_Choice]:
+        """Return the choices in the order of the entries. All that etcd has is saved before a backup is opened."""
+        entries = cluster_objects.undelete_entries(self._plan)
         choices = []
-        refusals = []
-        forgotten = []
-        for entry in cluster_objects.undelete_entries(self._plan):
+        refusals: dict[Undelete, Refused] = {}
+        for entry in entries:
             try:
                 choices.append(self._choose_for_entry(entry, approved_copies.get(entry.target)))
             except Refused as error:
-                refusals.append(error)
-                if isinstance(error, NotFound) and not entry.source:
-                    self._recent.add_suggestion(error, entry)
-                if error.reference in COMPACTION_REFUSALS and not entry.source and self._sources.is_absent(entry):
-                    forgotten.append(entry.target)
+                refusals[entry] = self._recent.explain(error, entry)
         chosen_deletions = {decision.selected.deletion for decision in choices}
         for decision in choices:
             decision.notes.extend(
@@ -112,11 +114,37 @@ class DeletionChooser:
         from_history = [decision.selected for decision in choices if not decision.entry.source]
         if from_history:
             choices[0].notes.extend(self._recent.save_and_describe(from_history))
-        if refusals and len(forgotten) == len(refusals):
-            raise _forgotten_error(refusals[0], forgotten)
         if refusals:
-            raise refusals[0]
-        return choices
+            choices += self._choose_from_backups(refusals)
+        targets = [entry.target for entry in entries]
+        return sorted(choices, key=lambda decision: targets.index(decision.entry.target))
+
+    def _choose_from_backups(self, refusals: Mapping[Undelete, Refused]) -> Iterator[_Choice]:
+        """Yield the choices for the entries that etcd's history has refused. Raises Refused."""
+        if not (self._backups and all(self._is_forgotten(entry, error) for entry, error in refusals.items())):
+            raise next(iter(refusals.values()))
+        targets = listed(entry.target for entry in refusals)
+        self._print(visible(f"etcd's history does not have {targets}; searching the backups"))
+        for entry, error in refusals.items():
+            if not (found := self._backups.find_deleted(entry)):
+                raise FinalRefusal(
+                    f"{error.message}; {entry.target} was not found in the backups that were searched either",
+                    reference=error.reference,
+                    next=(suggest_other_backup(),),
+                ) from error
+            self._print(visible(f"{entry.target} is taken from {found.source}"))
+            yield self._choose_for_entry(found, None)
+
+    def _is_forgotten(self, entry: Undelete, error: Refused) -> bool:
+        """Return True if only a backup can have the entry's object.
+
+        After a likely typo there is no search: the user must hear of the typo at once, because etcd may compact its
+        history during a search.
+        """
+        is_typo = isinstance(error, NotFound) and bool(error.nearest)
+        return (
+            error.reference in COMPACTION_REFUSALS and not (entry.source or is_typo) and self._sources.is_absent(entry)
+        )
 
     def _choose_for_entry(self, entry: Undelete, approved_copy: KeptCopy | None) -> _Choice:
         named_copy = (
@@ -143,6 +171,8 @@ class DeletionChooser:
                 f"{approved_copy.path} is gone, and {entry.target} now means other objects", reference="undelete-copy"
             )
         self._save_copy(selected)
+        if selected is not candidates[0]:
+            self._require_same_content(entry, selected, candidates[0])
         if self._save_copies:
             with selected.copy.recording() as record:
                 record.plan = str(self._plan.file.absolute())
@@ -155,6 +185,31 @@ class DeletionChooser:
             notes.append(migrations.describe_bare_parcel())
         alternatives = [candidate for candidate in candidates if candidate is not selected]
         return _Choice(entry, selected, alternatives, notes, is_only_in_saved_copy=selected.copy not in from_source)
+
+    def _require_same_content(self, entry: Undelete, awaited: DeletionCandidate, latest: DeletionCandidate) -> None:
+        """Raise FinalRefusal if the copy that an earlier command has saved differs from the latest deletion.
+
+        For a claim, the saved one is meant, because it has the volume with the data. And a rollback is never meant.
+        """
+        is_claim = kind_of(awaited.keys[0]) == "persistentvolumeclaims"
+        is_rollback = 0 < latest.created <= awaited.record.undone
+        awaited_content, latest_content = (self._object_digests(one.deletion, one.keys) for one in (awaited, latest))
+        if is_claim or is_rollback or awaited_content == latest_content:
+            return
+        self._save_copy(latest)
+        raise FinalRefusal(
+            f"{entry.target} was deleted twice, with different contents, and an earlier command has not yet brought "
+            "the first version back",
+            reference="deleted-twice",
+            meaning="runbook cannot know which version you want",
+            next=[
+                NextStep(
+                    undelete_command(self._plan, [entry.target], _source_of(candidate)),
+                    f"the {which} version: undoes {_describe_deletion(candidate)}",
+                )
+                for which, candidate in (("latest", latest), ("earlier", awaited))
+            ],
+        )
 
     def _search_source(self, entry: Undelete, from_copies: Mapping[KeptCopy, Deletion]) -> dict[KeptCopy, Deletion]:
         """Ask the source. A copy of the same deletion wins, unless there is more now."""
@@ -223,22 +278,18 @@ class DeletionChooser:
                 copies=[str(alternative.copy.path)],
             )
         self._save_copy(alternative)
-        if alternative.copy.path.exists():
-            source = str(alternative.copy.path)
-        else:
-            source = f"member://freshest?until={alternative.deletion.metadata.revision}"
-        option = format_command(t"--snapshot {source}")
+        option = format_command(t"--snapshot {_source_of(alternative)}")
         remedy = f"to undo the other deletion, add {option} (in a plan, that is `from:`)"
         remedy += "; if this deletion is already undone, roll back that run first"
         return ParcelNote(note_ids.DELETED_TWICE, description, remedy, copies=[str(alternative.copy.path)])
 
-    def _object_digests(self, deletion: Deletion) -> dict[str, str]:
-        if deletion not in self._digests_cache:
-            items = ParcelBuilder(self._read_object, self._sources.keys, partial=True).add(
-                deletion, deletion.roots, named=True
-            )
-            self._digests_cache[deletion] = dict(_irreplaceable_objects(deletion, items))
-        return self._digests_cache[deletion]
+    def _object_digests(self, deletion: Deletion, keys: Sequence[bytes] = ()) -> dict[str, str]:
+        """Return a digest of each object that comes back with these keys; by default, with the whole deletion."""
+        roots = tuple(keys or deletion.roots)
+        if (deletion, roots) not in self._digests_cache:
+            items = ParcelBuilder(self._read_object, self._sources.keys, partial=True).add(deletion, roots, named=True)
+            self._digests_cache[deletion, roots] = dict(_irreplaceable_objects(deletion, items))
+        return self._digests_cache[deletion, roots]
 
     def _record_objects_to_keep(
         self, selected: DeletionCandidate, items: Sequence[ParcelItem], all_items: Iterable[ParcelItem]
@@ -264,7 +315,7 @@ class DeletionChooser:
         unsaved_warning = "warning: only this process has the deleted objects"
         saved_deletion = self._saved_deletions.get(candidate.copy) or candidate.copy.open_deletion(self._secret)
         if saved_deletion and not candidate.deletion.has_more_than(saved_deletion):
-            self._saved_earlier.append(candidate)
+            self._sources.saved_paths.append(candidate.copy.path)
         elif not self._secret:
             self._print(f"{unsaved_warning}, because the host has no key to encrypt a copy with")
         else:
@@ -281,20 +332,7 @@ class DeletionChooser:
             except OSError as error:
                 self._print(f"{unsaved_warning}: {candidate.copy.path}: {error.strerror}")
                 return
-            self._saved_now.append(candidate)
-
-    def _report_saved_copies(self) -> None:
-        if self._saved_earlier:
-            self._print(
-                "An earlier command has saved the deleted objects, encrypted, "
-                f"in{_format_copy_paths(self._saved_earlier)}"
-            )
-        if self._saved_now:
-            names = list_briefly((label(root) for candidate in self._saved_now for root in candidate.deletion.roots), 2)
-            self._print(
-                f"An encrypted copy of the deleted {names} is kept for {DELETIONS_DAYS} days "
-                f"in{_format_copy_paths(self._saved_now)}"
-            )
+            self._sources.saved_paths.append(candidate.copy.path)
 
     def _print(self, text: str) -> None:
         print(text, file=self._sources.stream)
@@ -327,7 +365,7 @@ class DeletionChooser:
     def _host_clock_lead(self) -> float:
         """By how many seconds the host's clock is ahead, at most: date rounds down. Raises ValueError."""
         asked_at = time.time()
-        return int(self._ask(Command(("date", "+%s"), changes=False)).out) + 1 - asked_at
+        return int(self._sources.ask(Command(("date", "+%s"), changes=False)).out) + 1 - asked_at
 
 
 def _copy_matches_entry(entry: Undelete, copy: KeptCopy, deletion: Deletion, legacy_copy: KeptCopy) -> bool:
@@ -349,10 +387,6 @@ def _copy_matches_entry(entry: Undelete, copy: KeptCopy, deletion: Deletion, leg
     is_foreign = any(note["id"] == note_ids.OTHER_CLUSTER for note in metadata.notes)
     is_same_source = metadata.source == entry.source or not (entry.source or is_foreign)
     return is_same_source and name.is_single and deletion.has(name)
-
-
-def _format_copy_paths(candidates: Iterable[DeletionCandidate]) -> str:
-    return "".join(f"\n  {candidate.copy.path}" for candidate in candidates)
 
 
 def _saved_copies_note(choices: Sequence[_Choice]) -> ParcelNote:
@@ -406,9 +440,8 @@ def _describe_deletion(candidate: DeletionCandidate) -> str:
     return f"the deletion {origin} ({', '.join(details)})"
 
 
-def _forgotten_error(first: Refused, targets: Sequence[str]) -> NotFound:
-    """Return the first refusal, with all the objects that only a backup can have."""
-    if not isinstance(first, NotFound):
-        first = NotFound(first.message, reference=first.reference, wanted=targets[0], nearest=())
-    first.forgotten = tuple(targets)
-    return first
+def _source_of(candidate: DeletionCandidate) -> str:
+    """Return the source that has this deletion: its copy, unless nothing was saved."""
+    if candidate.copy.path.exists():
+        return str(candidate.copy.path)
+    return with_until(MEMBERS_URL, str(candidate.deletion.metadata.revision))

@@ -1,4 +1,4 @@
-"""Open the sources of an undelete, each once, and take the deletions of an object from them."""
+"""Open the sources of an undelete or a revert, each once, and take the deletions of an object from them."""
 
 import contextlib
 from collections.abc import Sequence
@@ -11,6 +11,8 @@ from urllib.parse import quote, unquote
 from runbook.base import scratch
 from runbook.base.background import run_in_thread
 from runbook.base.errors import NotFound, Refused
+from runbook.base.state_directory import DELETIONS_DAYS
+from runbook.base.text import list_briefly, visible
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.programs.host_config import ETCD_PREFIX
 from runbook.hosts.programs.identity import KUBE_SYSTEM
@@ -20,7 +22,7 @@ from runbook.plan import note_ids
 from runbook.plan.file import load as planfile
 from runbook.plan.object_name import parse_object
 from runbook.plan.plan import Plan, StoreLocation
-from runbook.plan.recovery_url import BEFORE_DELETE, MEMBERS_URL
+from runbook.plan.recovery_url import BEFORE_DELETE, MEMBERS_URL, parse_recovery
 from runbook.plan.repairs import Undelete
 from runbook.plan.snapshot_url import LATEST
 from runbook.plan.step import RunInputs, Target
@@ -30,6 +32,7 @@ from runbook.revert.deletions.deletion import Deletion, capture
 from runbook.revert.deletions.history import DeletionHistory
 from runbook.revert.deletions.reading import ObjectReader
 from runbook.revert.parcel.parcel import ParcelNote
+from runbook.snapshots.comparison.hazards import grants_access
 from runbook.snapshots.etcd_files.format.bolt import Database, NotBolt
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
@@ -61,20 +64,64 @@ def _mark_as_from_earlier_backup(deletion: Deletion, entry: Undelete) -> Deletio
     return deletion
 
 
+def _is_bare_backup(source: str) -> bool:
+    """Return True if the source is a backup that no log brings forward to a moment."""
+    recovery = parse_recovery(source)
+    return not (recovery and (recovery.until or recovery.member))
+
+
+def _describe_bare_backup(deletion: Deletion) -> ParcelNote:
+    target = deletion.metadata.target
+    access = sorted(label(key) for key, saved in deletion.objects.items() if saved.is_taken and grants_access(key))
+    saw = f"{target} comes back as a backup has it, so the changes between that backup and the deletion are missing"
+    do = "make those changes again"
+    if access:
+        do += f", above all if a password was changed or access was revoked in these: {list_briefly(access)}"
+    return ParcelNote(note_ids.BARE_BACKUP, saw, do, access)
+
+
 @dataclass
 class DeletionSources:
-    """The copies have no name, and end with ``stack``. ``keys`` grow by those of a snapshot's bundle."""
+    """The sources that one command has opened. Their data is in files without a name, which end with ``stack``."""
 
     plan: Plan
     keys: list[EncryptionKey]
+    """The keys for encryption at rest. Those in a snapshot's bundle are added when that snapshot is opened."""
+    secret: bytes
+    """It opens the copies that this machine has saved of this cluster's objects."""
     stack: contextlib.ExitStack
     stream: TextIO
-    reader: ObjectReader
+    ask: cluster_objects.Ask
+    saves_copies: bool = True
+    saved_paths: list[Path] = field(default_factory=list)
+    """The copies that have this command's objects."""
     _open_histories: dict[str, DeletionHistory] = field(default_factory=dict)
     _warnings: dict[DeletionHistory, list[ParcelNote]] = field(default_factory=dict)
     _captured: dict[tuple[int, bytes], Deletion] = field(default_factory=dict)
     _longest_history: DeletionHistory | None = None
     """The members' own data that reaches furthest back among those that were used."""
+
+    def describe_saved_copies(self) -> str:
+        """Return the line that says where the objects are saved; "" if they are not."""
+        paths = list(dict.fromkeys(self.saved_paths))
+        if not paths:
+            return ""
+        return f"Saved for {DELETIONS_DAYS} days, encrypted: {paths[0] if len(paths) == 1 else paths[0].parent}"
+
+    def reach(self, revision: int) -> None:
+        """Forget the copy of the members' data if it ends before this revision, so that it is fetched again."""
+        history = self._open_histories.get(MEMBERS_URL)
+        if history and history.database.revision() < revision:
+            del self._open_histories[MEMBERS_URL]
+
+    @cached_property
+    def reader(self) -> ObjectReader:
+        """The reader of the objects in all sources."""
+        return ObjectReader(self.ask, cluster_objects.host_of(self.plan, RunInputs()))
+
+    def warn(self, text: str) -> None:
+        """Print a warning about the search."""
+        print(visible(f"warning: {text}"), file=self.stream)
 
     def find_recent_deletions(self, namespace: str, chosen: Sequence[Deletion]) -> Deletion | None:
         """Return a namespace's deletions, if etcd's history was read and has more than these. Raises Refused."""
@@ -164,6 +211,8 @@ class DeletionSources:
         deletion.metadata.source = entry.source
         deletion.metadata.target = entry.target
         deletion.metadata.notes = [*self.notes_for(history), *self.list_cluster_doubts(index, entry.source)]
+        if _is_bare_backup(entry.source):
+            deletion.metadata.notes.append(vars(_describe_bare_backup(deletion)))
         return deletion
 
     def list_cluster_doubts(self, index: Index, source: str) -> list[Json]:

@@ -7,13 +7,14 @@ from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
 
 from runbook.base import typed_command
-from runbook.base.errors import NextStep, NoSuchState, Refused, RepeatCommand, UsageError
+from runbook.base.errors import FinalRefusal, NextStep, NoSuchState, Refused, RepeatCommand, UsageError
 from runbook.base.text import list_briefly, listed, utc
 from runbook.hosts.programs.host_config import ETCD_PREFIX
 from runbook.hosts.programs.identity import KUBE_SYSTEM
 from runbook.plan import note_ids
 from runbook.plan.object_name import ObjectName, parse_object
 from runbook.plan.recovery_url import MEMBERS_URL, parse_recovery, with_until
+from runbook.plan.repairs import Revert
 from runbook.plan.revision_list import RevisionList
 from runbook.plan.times import parse_time
 from runbook.revert.apply import cluster_objects
@@ -22,13 +23,15 @@ from runbook.revert.deletions import selection
 from runbook.revert.deletions.history import DeletionHistory
 from runbook.revert.merge import marks
 from runbook.revert.mistakes import revert_packing
-from runbook.revert.mistakes.change_states import describe_unattributed_changes, read_change
+from runbook.revert.mistakes.change_states import read_change
 from runbook.revert.mistakes.lost_work import find_lineage
 from runbook.revert.mistakes.reversal import Reversal, ReversalFinder, States
 from runbook.revert.parcel import parcel
 from runbook.revert.parcel.item import id_of
 from runbook.revert.parcel.parcel import ParcelNote
+from runbook.revert.parcel.references import list_references
 from runbook.revert.preparation.deletion_sources import OWN_HISTORY, DeletionSources
+from runbook.revert.preparation.found_objects import FoundObjects
 from runbook.revert.preparation.saved_reverts import RecordingReader, SavedReverts, build_copy
 from runbook.revert.saved import migrations
 from runbook.revert.saved.kept_copy import KeptCopy
@@ -49,24 +52,17 @@ class _State:
 
 
 class RevertReader:
-    """``secret`` opens this cluster's copies. Unless ``save_copies`` is set, nothing is written."""
+    """Reads what these entries revert, from their one source or from a saved copy of it."""
 
-    def __init__(self, sources: DeletionSources, secret: bytes, *, save_copies: bool) -> None:
+    def __init__(self, sources: DeletionSources, entries: Sequence[Revert]) -> None:
         self._sources = sources
-        self._save_copies = save_copies
-        self._entries = cluster_objects.revert_entries(sources.plan)
-        self._entry = self._entries[0]
+        self._entries = entries
+        self._entry = entries[0]
         """All entries have the same sources and moments."""
-        self._saved = SavedReverts(sources.plan, self._entries, secret)
+        self._saved = SavedReverts(sources.plan, entries, sources.secret)
 
-    def build_parcel(self, approved_copies: Mapping[str, KeptCopy] | None) -> bytes:
-        """Return the parcel. Raises Refused and UsageError.
-
-        A run that is resumed has ``approved_copies``. It never compares again, because that could select a change
-        which was made after the question.
-        """
-        if approved_copies is not None:
-            return self._read_copy(approved_copies.get(self._entry.target)).parcel
+    def read(self) -> FoundObjects:
+        """Return the objects, and save them. Raises NoSuchState, another Refused, and UsageError."""
         with refusing_damage():
             if named_copy := KeptCopy.from_source(self._entry.source):
                 return self._select_from_copy(named_copy, self._read_copy(named_copy))
@@ -78,8 +74,15 @@ class RevertReader:
                 raise
             return self._select(states, notes, self._entry.mistake)
 
-    def _select(self, states: States, notes: list[ParcelNote], through: str, *, is_whole: bool = True) -> bytes:
-        """Return the parcel, and save it. Unless ``is_whole`` is set, the states may lack objects of the entries."""
+    def read_approved(self, copies: Mapping[str, KeptCopy]) -> FoundObjects:
+        """Return the objects of a run that is resumed. Raises Refused.
+
+        The states are not compared again, because that could select a change which was made after the question.
+        """
+        return FoundObjects(self._entries, self._read_copy(copies.get(self._entry.target)).parcel)
+
+    def _select(self, states: States, notes: list[ParcelNote], through: str, *, is_whole: bool = True) -> FoundObjects:
+        """Return the objects, and save them. Unless ``is_whole`` is set, the states may lack objects of the entries."""
         is_partial = cluster_objects.is_partial(self._sources.plan)
         read = self._sources.reader.object
         states = self._with_revocations(states)
@@ -97,9 +100,10 @@ class RevertReader:
         saved.parcel = parcel.with_notes(
             packed, [*notes, *self._describe_left_out(reversal), *self._describe_unseen(reversal, states)]
         )
-        if self._save_copies and self._saved.secret:
-            self._saved.write(copy, saved, self._sources.stream)
-        return saved.parcel
+        if self._sources.saves_copies and self._saved.secret:
+            self._saved.write(copy, saved, self._sources)
+        missing = dict(_list_missing(reversal, states.now)) if self._entry.revisions else {}
+        return FoundObjects(self._entries, saved.parcel, missing)
 
     def _with_revocations(self, states: States) -> States:
         """Add what this machine knows after etcd's compaction: the access that an earlier run has brought back."""
@@ -116,13 +120,13 @@ class RevertReader:
 
         return replace(states, was_created_again=lambda key: states.was_created_again(key) or has_returned(key))
 
-    def _select_from_copy(self, copy: KeptCopy, saved: RevertCopy) -> bytes:
+    def _select_from_copy(self, copy: KeptCopy, saved: RevertCopy) -> FoundObjects:
         """Merge the saved states with the present. Only an object's own name overwrites a conflict."""
         entry = self._entry
         names = [parse_object(each.target) for each in self._entries]
         saw = f"the earlier state is from the copy that a command has saved at {utc(copy.saved_at)}"
         if not saved.notes and migrations.selects_whole_parcel(names, saved):
-            return parcel.with_notes(saved.parcel, [ParcelNote("kept", saw)])
+            return FoundObjects(self._entries, parcel.with_notes(saved.parcel, [ParcelNote("kept", saw)]))
         if saved.notes and entry.mistake not in ("", saved.through):
             message = f"{copy.path} does not have the state at {entry.through}, so leave --through out"
             raise Refused(message, reference="undelete-copy")
@@ -270,7 +274,7 @@ class RevertReader:
             message = f"{state.source} belongs to another cluster: its kube-system has the UID {uid}, and not {own_uid}"
             other_source = RepeatCommand.changing({"--snapshot": "URL"}, "replace URL with a backup of this cluster")
             steps = [other_source] if typed_command.current().has("--snapshot") else []
-            raise Refused(message, reference="revert-other-cluster", next=steps)
+            raise FinalRefusal(message, reference="revert-other-cluster", next=steps)
 
     def _resolve_names(self, states: States) -> Sequence[ObjectName]:
         """Return the entries' names, with the short names of custom resources spelt out. Raises NotFound."""
@@ -290,7 +294,7 @@ class RevertReader:
         )
         if states.is_after_restore:
             message = f"there is nothing to bring back in {targets}: the restore has lost no selected change there"
-        error = Refused(message, reference="revert-empty")
+        error = FinalRefusal(message, reference="revert-empty")
         read = self._sources.reader.object
         for note in describe_new_objects(reversal.new, states.now, read, is_after_restore=states.is_after_restore):
             error.message += f"; {note.saw}"
@@ -315,8 +319,8 @@ class RevertReader:
     def _describe_left_out(self, reversal: Reversal) -> Iterator[ParcelNote]:
         """Yield the notes about what may belong to the mistake, although nothing shows that."""
         yield from self._describe_unattributed(reversal)
-        if self._entry.unattributed:
-            yield describe_unattributed_changes(self._entry.unattributed)
+        for change in self._entry.unattributed:
+            yield ParcelNote(note_ids.UNDECIDED, f"change {change} is not reverted", "check whether it was a mistake")
 
     def _describe_unattributed(self, reversal: Reversal) -> Iterator[ParcelNote]:
         """Yield the note that counts the custom resources which are left out, if there are any."""
@@ -343,6 +347,15 @@ class RevertReader:
             name = copy.path if copy else "the saved selection"
             raise Refused(f"{name} is gone, or is not the copy of a revert in this cluster", reference="undelete-copy")
         return saved
+
+
+def _list_missing(reversal: Reversal, now: Index) -> Iterator[tuple[bytes, bytes]]:
+    """Yield each key that an object will refer to, and that neither exists nor comes back, with that object's key."""
+    bodies = {key: versions.wanted for key, versions in reversal.updates.items()} | reversal.deleted
+    for key, body in bodies.items():
+        for reference in list_references(body):
+            if reference.etcd_key not in now.live and reference.etcd_key not in reversal.deleted:
+                yield reference.etcd_key, key
 
 
 def _was_created_again(key: bytes, history: DeletionHistory, expected: Index, revision: int = 0) -> bool:

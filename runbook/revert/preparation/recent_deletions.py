@@ -3,7 +3,7 @@
 import contextlib
 from collections.abc import Iterator, Sequence
 
-from runbook.base.errors import NextStep, NotFound, Refused
+from runbook.base.errors import FinalRefusal, NextStep, NotFound, Refused
 from runbook.base.text import list_briefly, printable, utc
 from runbook.plan import command_lines
 from runbook.plan.repairs import Undelete
@@ -19,13 +19,18 @@ from runbook.snapshots.etcd_files.objects.index import label
 NOTE_ID = "also-deleted"
 
 
-class RecentDeletions:
-    """``secret`` opens this cluster's copies. Unless ``save_copies`` is set, nothing is written."""
+class NamespaceExists(FinalRefusal):
+    """A namespace was not deleted, but objects in it were. ``copy`` has those objects, if they could be saved."""
 
-    def __init__(self, sources: DeletionSources, secret: bytes, *, save_copies: bool) -> None:
+    copy: KeptCopy | None = None
+
+
+class RecentDeletions:
+    """Finds and saves what the namespaces of a command have lost."""
+
+    def __init__(self, sources: DeletionSources) -> None:
         self._sources = sources
-        self._secret = secret
-        self._save_copies = save_copies
+        self._secret = sources.secret
 
     def save_and_describe(self, chosen: Sequence[DeletionCandidate]) -> Iterator[ParcelNote]:
         """Yield a warning for each namespace of the chosen objects that has lost others too."""
@@ -45,22 +50,31 @@ class RecentDeletions:
                 ]
                 yield self._build_note(namespace, recent_deletion, other_keys, self._ensure_saved(recent_deletion))
 
-    def add_suggestion(self, error: NotFound, entry: Undelete) -> None:
-        """Complete the error for a namespace that was not deleted, if objects in it were."""
-        namespace = recent.namespace_in(entry.target)
+    def explain(self, error: Refused, entry: Undelete) -> Refused:
+        """Return the error; or a better one if the entry is a namespace that exists, and has lost objects."""
+        namespace = recent.namespace_in(entry.target) if isinstance(error, NotFound) and not entry.source else ""
         if not (namespace and self._sources.reader.current(f"/api/v1/namespaces/{namespace}")):
-            return
-        with contextlib.suppress(Refused):
-            if recent_deletion := self._sources.find_recent_deletions(namespace, ()):
-                copy = self._ensure_saved(recent_deletion)
-            else:
-                copy, recent_deletion = next(self._saved_copies(recent.target(namespace)), (None, None))
-            if recent_deletion:
-                note = self._build_note(namespace, recent_deletion, recent_deletion.roots, copy)
-                names = printable(list_briefly(note.names, 20))
-                error.message = f"the namespace {namespace} exists, but these were deleted in it: {names}"
-                error.message += f"; {_describe_retention(copy)}"
-                error.instead = NextStep(note.command, "brings them all back")
+            return error
+        try:
+            recent_deletion = self._sources.find_recent_deletions(namespace, ())
+        except Refused:
+            return error
+        if recent_deletion:
+            copy = self._ensure_saved(recent_deletion)
+        else:
+            copy, recent_deletion = next(self._saved_copies(recent.target(namespace)), (None, None))
+        if not recent_deletion:
+            return error
+        note = self._build_note(namespace, recent_deletion, recent_deletion.roots, copy)
+        names = printable(list_briefly(note.names, 50))
+        refusal = NamespaceExists(
+            f"the namespace {namespace} exists, but these were deleted in it: {names}",
+            reference=error.reference,
+            meaning=f"somebody may have deleted them on purpose; {_describe_retention(copy)}",
+            next=(NextStep(note.command, "brings them all back"),),
+        )
+        refusal.copy = copy
+        return refusal
 
     def _build_note(
         self, namespace: str, recent_deletion: Deletion, other_keys: Sequence[bytes], copy: KeptCopy | None
@@ -84,7 +98,7 @@ class RecentDeletions:
         for copy, saved in self._saved_copies(recent_deletion.metadata.target):
             if _object_versions(recent_deletion) <= _object_versions(saved):
                 return copy
-        if not (self._save_copies and self._secret):
+        if not (self._sources.saves_copies and self._secret):
             return None
         plan = self._sources.plan
         copy = KeptCopy.with_name(f"{plan.name}-{recent_deletion.id}{RECENT_SUFFIX}")

@@ -2,18 +2,17 @@
 
 import hashlib
 from collections.abc import Callable, Collection, Iterator, Sequence
-from dataclasses import dataclass, fields
-from typing import TextIO
+from dataclasses import dataclass
 
-from runbook.base.state_directory import DELETIONS_DAYS
 from runbook.plan.object_name import parse_object
 from runbook.plan.plan import Plan
-from runbook.plan.repairs import Revert, Undelete
+from runbook.plan.repairs import Revert
 from runbook.revert.deletions import deletion, selection
 from runbook.revert.deletions.deletion import Deletion, DeletionMetadata
 from runbook.revert.mistakes.reversal import Reversal, States
 from runbook.revert.parcel import parcel
 from runbook.revert.parcel.item import CONFLICT, ReadObject
+from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.revert.saved import migrations
 from runbook.revert.saved.kept_copy import REVERT_SUFFIX, KeptCopy
 from runbook.revert.saved.revert_copy import EXPECTED, UNWANTED, WANTED, RevertCopy
@@ -105,23 +104,22 @@ class SavedReverts:
         version = hashlib.sha256(saved.to_stored()).hexdigest()[:8]
         return KeptCopy.with_name(f"{self.plan.name}-{self._hash_of_source}-{version}{REVERT_SUFFIX}")
 
-    def write(self, copy: KeptCopy, saved: RevertCopy, stream: TextIO) -> None:
-        """Store a copy, and say so. A copy with conflicts outlasts its run, because they are not back."""
+    def write(self, copy: KeptCopy, saved: RevertCopy, sources: DeletionSources) -> None:
+        """Store a copy. A copy with conflicts outlasts its run, because they are not back."""
         try:
             copy.write(saved.to_stored(), self.secret)
         except OSError as error:
-            print(f"warning: the selection is not saved: {copy.path}: {error.strerror}", file=stream)
+            sources.warn(f"the objects are not saved: {copy.path}: {error.strerror}")
             return
         with copy.recording() as record:
             record.plan = str(self.plan.file.absolute())
             record.owed = [str(item.id) for item in parcel.read_changed_items(saved.parcel) if item.change == CONFLICT]
             record.holds = []
-        print(f"The selected objects are saved for {DELETIONS_DAYS} days, encrypted, in\n  {copy.path}", file=stream)
+        sources.saved_paths.append(copy.path)
 
     @property
     def _hash_of_source(self) -> str:
         """A hash of all that says which states are compared, except the end of the mistake."""
         entry = self.entries[0]
-        shared = {field.name for field in fields(Undelete)} | {"through", "revisions", "changes", "unattributed"}
-        own = [getattr(entry, field.name) for field in fields(Revert) if field.name not in shared]
-        return hashlib.sha256(repr([entry.source, *filter(None, own)]).encode()).hexdigest()[:8]
+        sources = [entry.source, entry.restored] if entry.restored else [entry.source]
+        return hashlib.sha256(repr(sources).encode()).hexdigest()[:8]

@@ -22,9 +22,10 @@ def format_differences(plan: Plan) -> list[str]:
     """Return each object that a revert creates, and each field that it changes."""
     if not cluster_objects.revert_entries(plan):
         return []
-    lines = [f"+ {item.id}" for item in parcel.read_items(plan.deleted_objects)]
-    for changed_object in _format_updates(plan.deleted_objects):
-        lines += changed_object
+    lines = [
+        *(f"+ {item.id}" for item in parcel.read_items(plan.deleted_objects)),
+        *format_fields(plan.deleted_objects),
+    ]
     heading = "WHAT THE REVERT CHANGES, from now to afterwards (+ is created if it is missing)"
     return [heading, *map(visible, lines), ""] if lines else []
 
@@ -32,7 +33,7 @@ def format_differences(plan: Plan) -> list[str]:
 def format_first_differences(plan: Plan, screen: Screen) -> list[str]:
     """Return the first changed fields of the first objects, each cut to the width of the screen."""
     lines = []
-    for name, *fields in islice(_format_updates(plan.deleted_objects), _FIRST_OBJECTS):
+    for name, *fields in islice(map(format_change, list_updates(plan.deleted_objects)), _FIRST_OBJECTS):
         lines += [name, *fields[:_LINES_PER_OBJECT]]
         if len(fields) > _LINES_PER_OBJECT:
             lines.append(f"    and {plural(len(fields) - _LINES_PER_OBJECT, 'more line')}")
@@ -44,10 +45,15 @@ def format_first_differences(plan: Plan, screen: Screen) -> list[str]:
     return ["Changed fields, from now to afterwards:", *(screen.cut(f"  {visible(line)}") for line in lines)]
 
 
-def _format_updates(packed: bytes) -> Iterator[list[str]]:
-    """Yield the lines of each updated object. The first line is its name."""
+def format_fields(packed: bytes) -> list[str]:
+    """Return a line for each updated object, and the lines for its changed fields."""
+    return [line for update in list_updates(packed) for line in format_change(update)]
+
+
+def list_updates(packed: bytes) -> Iterator[ObjectChange]:
+    """Yield each updated object, with the fields that change."""
     for both_versions in batched(parcel.read_update_lines(packed), 2, strict=True):
         (update,) = updates.parse_updates(both_versions)
         is_secret = update.id.kind == "Secret" or is_record_name(update.id.name)
         fields = find_differences(content_of(update.replaced), content_of(update.request), masks=is_secret)
-        yield list(format_change(ObjectChange(str(update.id), fields)))
+        yield ObjectChange(str(update.id), fields)

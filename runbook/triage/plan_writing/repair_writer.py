@@ -12,14 +12,14 @@ from runbook.plan.file.schema import REPAIR, path_of
 from runbook.plan.file.writer import MODELINE, Commented, format_document
 from runbook.plan.plan import Node, Snapshot
 from runbook.plan.plan_keys import values_by_key
-from runbook.plan.recovery_url import snapshot_part, with_absolute_times
+from runbook.plan.recovery_url import with_absolute_times
 from runbook.plan.repair import Repair
 from runbook.plan.repairs import Revert, Undelete
-from runbook.plan.snapshot_url import is_store_reference
 from runbook.revert.saved.kept_copy import KeptCopy
 from runbook.triage.plan_writing import plan_writer
 from runbook.triage.plan_writing.draft import Draft
 from runbook.triage.plan_writing.init import InitRequest, ask_hosts, make_plan_from
+lazy from runbook.revert.preparation.backup_search import with_access
 
 
 def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bool, nodes_down: str = "") -> str:
@@ -70,20 +70,9 @@ def _render_next_triage(draft: Draft) -> dict[str, str]:
     return {key: value for key, value in values.items() if value}
 
 
-def _with_access_to_backups(repair: Undelete, backup: Snapshot | None) -> Undelete:
-    """Give an undelete from a store the key and the endpoint that the team's plan has for it."""
-    if not (backup and is_store_reference(snapshot_part(repair.source))):
-        return repair
-    repair = replace(repair, identity_file=str(backup.identity_file or ""))
-    if backup.store and backup.store.url.partition("://")[0] == repair.source.partition("://")[0]:
-        endpoint = repair.store_endpoint or backup.store.endpoint_option
-        return replace(repair, store_endpoint=endpoint, store_region=repair.store_region or backup.store.region)
-    return repair
-
-
 def _render_repair(repair: Repair, backup: Snapshot | None) -> dict[str, Any]:
     if isinstance(repair, Undelete):
-        repair = _with_access_to_backups(repair, backup)
+        repair = with_access(repair, backup)
     values = {key: value for key, value in values_by_key(repair).items() if value}
     return {repair.verb: repair.target, **{key: value for key, value in values.items() if key in repair.options}}
 
@@ -103,13 +92,8 @@ class UndeleteDraft:
             "Puts objects back into an earlier state." if verb == Revert.verb else "Creates deleted objects again."
         )
         written = f"Written by `runbook {verb}` {__version__}, {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
-        repairs = [replace(entry, source=self.typed_source or entry.source) for entry in entries]
         stacked = not (self.draft.api_hosts or self.draft.runs_as.etcd_unit)
-        return render(repairs, self.draft, f"{purpose} {written}", stacked=stacked)
-
-    def with_access(self, entry: Undelete) -> Undelete:
-        """Return the entry with the key and the endpoint that the team's plan has for its source."""
-        return _with_access_to_backups(entry, self.draft.origin_backup)
+        return render(entries, self.draft, f"{purpose} {written}", stacked=stacked)
 
 
 def draft_undelete(request: InitRequest) -> UndeleteDraft:

@@ -1,6 +1,5 @@
 """How `runbook undelete` ends if it starts no run. The hosts' answers are made up."""
 
-import io
 import json
 import os
 import shlex
@@ -12,7 +11,6 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.operate.forks.replaced_data import ReplacedData, ReplacedDataListing
 from runbook.plan.file import load as planfile
-from runbook.plan.repairs import Undelete
 from runbook.plan.time_limit import describe_limit
 from runbook.plan.timeouts import scale_limit
 from runbook.revert.apply.cluster_objects import undelete_entries
@@ -23,11 +21,11 @@ from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.snapshots.members.recovery.rebuild import open_database
 from runbook.snapshots.sources.copies.in_store import STRANGE_OWNER
 from runbook.snapshots.sources.copies.search import Hit, Listing
-from tests.support import repair_plans
 from tests.support.deleted_shop import SHOP, make_object
 from tests.support.driver.in_process import invoke
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.waits import let_a_day_pass
+from tests.unit.revert.world import answer_on_terminal, use_made_hosts
 
 
 @pytest.fixture(autouse=True)
@@ -38,15 +36,7 @@ def without_a_run(world, monkeypatch):
     def check(plan, _, **options):
         return SimpleNamespace(findings=world.judged(Undeletable(), plan), build_refusal=lambda: None)
 
-    def render(entries):
-        sources = [f", from: '{entry.source}'" if entry.source else "" for entry in entries]
-        return repair_plans.text("; ".join(f"undelete: {e.target}{s}" for e, s in zip(entries, sources, strict=True)))
-
-    def draft(_):
-        return SimpleNamespace(render=render, hosts=(), with_access=lambda entry: entry)
-
-    monkeypatch.setattr("runbook.triage.plan_writing.repair_writer.draft_undelete", draft)
-    monkeypatch.setattr(backup_search, "find_replaced_data", lambda _: ReplacedDataListing([], []))
+    use_made_hosts(monkeypatch)
     monkeypatch.setattr("runbook.operate.run.run_first_checks", check)
     monkeypatch.setattr("runbook.operate.run.exclude_silent_hosts", lambda _, inputs: inputs)
     monkeypatch.setattr("runbook.operate.run._create_and_run", lambda *_: pytest.fail("a run was started"))
@@ -228,14 +218,60 @@ def test_no_other_backup_is_taken_if_those_of_the_plan_cannot_be_read(world, tea
     assert result["next"][-1].endswith(f"--snapshot {ON_HOST}")
 
 
-def test_a_snapshot_is_taken_without_a_log_that_a_stranger_owns():
+AT_DELETION = f"{ON_HOST}?until=before-delete:ns/blog"
+
+
+@pytest.fixture
+def log_on_host(world, team_plan, monkeypatch):
+    """The host's log leads from its backup to the deletion. Returns the history that it builds."""
+    world.put(blog := make_object("Namespace", "blog"))
+    at_deletion = DeletionHistory(world.database(), [])
+    world.delete(blog)
+    world.compact()
+
+    def open_history(_, source, entry):
+        return at_deletion if source == AT_DELETION else world.history(source, entry)
+
+    monkeypatch.setattr(DeletionSources, "open_history", open_history)
+    return at_deletion
+
+
+def test_a_backup_file_is_brought_forward_with_the_log(team_plan, log_on_host):
+    assert undelete_with_plan(team_plan, "ns/blog")[1] == [AT_DELETION]
+
+
+def test_a_snapshot_is_taken_without_a_log_that_a_stranger_owns(team_plan, log_on_host, monkeypatch):
     note = {"id": STRANGE_OWNER, "saw": "a part of the log is owned by the user 1001", "do": "name another file"}
-    store = backup_search.BackupPlace("host://m1/backup", is_store=True)
+    monkeypatch.setattr(DeletionSources, "notes_for", lambda _, history: [note] if history is log_on_host else [])
+    assert undelete_with_plan(team_plan, "ns/blog")[1] == [ON_HOST]
 
-    def find_deletions(entry):
-        notes = [] if entry.source == store.newest else [note]
-        return [SimpleNamespace(metadata=SimpleNamespace(notes=notes, revision=7))]
 
-    sources = SimpleNamespace(find_deletions=find_deletions)
-    found = backup_search._look_in_turn([store], Undelete("namespace/blog"), sources, io.StringIO())
-    assert found.source == store.newest
+@pytest.fixture
+def uninstalled(world):
+    """The namespace blog exists, but two objects in it were deleted."""
+    objects = [make_object(kind, "db", {"namespace": "blog"}) for kind in ("Secret", "ConfigMap")]
+    world.put(make_object("Namespace", "blog"), *objects)
+    world.delete(*objects)
+
+
+@pytest.mark.parametrize("words", [pytest.param(["--yes"], id="--yes"), pytest.param([], id="no terminal")])
+def test_deletions_in_a_namespace_that_exists_are_refused_if_nobody_is_asked(uninstalled, tmp_path, words):
+    _, result = undelete("-n", "blog", *words)
+    assert result["reference"] == "deletion-not-found"
+    assert not list(tmp_path.glob("plans/*"))
+
+
+def test_deletions_in_a_namespace_that_exists_are_listed_before_the_question(uninstalled, monkeypatch):
+    answer_on_terminal(monkeypatch, "no")
+    done, result = undelete("-n", "blog")
+    assert result["reference"] == "not-confirmed"
+    assert "secrets/blog/db" in done.stderr
+    assert "configmaps/blog/db" in done.stderr
+
+
+def test_the_environment_names_the_plan_if_no_host_is_given(team_plan, monkeypatch):
+    monkeypatch.setenv("RUNBOOK_PLAN", str(team_plan))
+    done = invoke("undelete", "ns/blog", "--output=json")
+    assert json.loads(done.stdout.splitlines()[-1])["reference"] == "no-terminal"
+    assert str(team_plan) in done.stderr
+    assert str(team_plan) not in undelete("ns/shop")[0].stderr

@@ -1,6 +1,7 @@
 """What is saved of a deletion, which deletion a command takes, and when its copy goes."""
 
 import shlex
+from types import SimpleNamespace
 
 import pytest
 
@@ -44,6 +45,39 @@ def password(world):
     return world.live[key(OLD)]["data"]["password"]
 
 
+def list_versions(world, target):
+    """Return the entries of the two commands with which an undelete refuses."""
+    with pytest.raises(Refused) as refusal:
+        world.save(target)
+    assert refusal.value.reference == "deleted-twice"
+    latest, earlier = (f"{target}, from: {shlex.split(step.command)[-1]}" for step in refusal.value.next)
+    return SimpleNamespace(latest=latest, earlier=earlier)
+
+
+@pytest.mark.parametrize(("version", "taken"), [("latest", "new"), ("earlier", "old")])
+def test_a_copy_that_differs_from_the_latest_deletion_needs_a_choice(world, version, taken):
+    world.put(SHOP, OLD)
+    world.delete(OLD)
+    world.save("secret/shop/db")
+    world.put(secret("new"))
+    world.compact()
+    world.delete(OLD)
+    versions = list_versions(world, "secret/shop/db")
+    world.compact()
+    world.undelete(getattr(versions, version))
+    assert password(world) == taken
+
+
+def test_a_copy_that_equals_the_latest_deletion_needs_no_choice(world):
+    world.put(SHOP, OLD)
+    world.delete(OLD)
+    world.save("secret/shop/db")
+    world.put(secret("old"))
+    world.delete(OLD)
+    world.undelete("secret/shop/db")
+    assert password(world) == "old"
+
+
 @pytest.mark.parametrize("compacts", [False, True])
 def test_the_saved_claim_wins_over_the_one_that_was_made_anew(world, compacts):
     world.put(SHOP, volume(), CLAIM)
@@ -79,9 +113,10 @@ def test_a_password_that_is_not_back_is_named_and_outlasts_finish(lost):
     (copy,) = KeptCopy.list_all()
     assert shlex.split(lost.finish().splitlines()[-1]) == ["rm", str(copy.path)]
     lost.delete(OLD)
-    lost.undelete("secret/shop/db")
+    lost.undelete(list_versions(lost, "secret/shop/db").earlier)
     lost.finish()
-    assert (password(lost), copy.path.exists()) == ("old", False)
+    assert password(lost) == "old"
+    assert not copy.path.exists()
 
 
 def test_an_object_that_differs_only_in_an_annotation_is_named(world):
@@ -155,14 +190,23 @@ def test_after_a_rollback_the_first_copy_is_taken_again(lost, compacts):
     assert (password(lost), KeptCopy.list_all()) == ("old", [])
 
 
-@pytest.mark.parametrize(("created", "taken"), [(-60, "old"), (None, "old"), (1800, "new")])
+@pytest.mark.parametrize(("created", "taken"), [(-60, "old"), (1800, "new")])
 def test_only_what_was_created_after_a_rollback_wins_over_the_copy(lost, created, taken):
     lost.undelete("ns/shop")
     lost.rollback()
-    lost.put(make_object("Namespace", "shop", {"creationTimestamp": created and now(created)}), secret("new"))
+    lost.put(make_object("Namespace", "shop", {"creationTimestamp": now(created)}), secret("new"))
     lost.delete(SHOP)
     lost.undelete("ns/shop")
     assert password(lost) == taken
+
+
+def test_after_a_rollback_another_version_of_unknown_age_needs_a_choice(lost):
+    lost.undelete("ns/shop")
+    lost.rollback()
+    lost.put(make_object("Namespace", "shop", {"creationTimestamp": None}), secret("new"))
+    lost.delete(SHOP)
+    lost.undelete(list_versions(lost, "ns/shop").latest)
+    assert password(lost) == "new"
 
 
 def test_a_second_accident_after_an_undelete_loses_no_change(lost):
@@ -265,7 +309,7 @@ def test_a_held_back_version_keeps_the_copy_until_it_is_back(world, anew):
     assert bool(KeptCopy.list_all()) == anew
 
 
-def test_what_was_saved_from_a_backup_wins_over_what_was_made_anew(world):
+def test_what_was_saved_from_a_backup_is_offered_beside_what_was_made_anew(world):
     world.put(SHOP, OLD)
     world.backups["/backup.db"] = world.database()
     world.delete(OLD)
@@ -273,8 +317,17 @@ def test_what_was_saved_from_a_backup_wins_over_what_was_made_anew(world):
     world.compact()
     world.save("ns/shop, from: /backup.db")
     world.delete(OLD)
-    world.undelete("secret/shop/db")
+    world.undelete(list_versions(world, "secret/shop/db").earlier)
     assert password(world) == "old"
+
+
+def test_a_bare_backup_leaves_a_task_that_names_the_access(world):
+    world.put(SHOP, OLD, SETTINGS)
+    world.backups["/backup.db"] = world.database()
+    world.delete(SHOP)
+    found = world.undelete("ns/shop, from: /backup.db")["bare-backup"]
+    assert found.data["names"] == ["secrets/shop/db"]
+    assert found.data["task"]
 
 
 def test_a_finished_run_does_not_capture_the_next_accident(lost):
@@ -336,10 +389,10 @@ def test_finish_keeps_only_the_copy_that_has_an_object_which_is_not_back(several
     assert [key(OLD) in copy.require_deletion(b"key").objects for copy in KeptCopy.list_all()] == [True]
 
 
-def test_several_copies_share_each_sentence(several):
+def test_several_copies_share_each_sentence(several, tmp_path):
     for _ in ("new", "kept"):
         several.save(*SEVERAL)
-        assert several.screen.getvalue().splitlines()[1:] == [f"  {copy.path}" for copy in KeptCopy.list_all()]
+        assert several.screen.getvalue().splitlines() == [f"Saved for 7 days, encrypted: {tmp_path}/deleted"]
         several.compact()
     assert [one.data["names"] for one in several.findings if one.data.get("about") == "kept"] == [list(SEVERAL)]
 

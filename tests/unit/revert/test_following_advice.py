@@ -1,8 +1,6 @@
 """A refusal of `undelete` or `revert` advises a command that gets further. No run starts: the question is the goal."""
 
-import json
 import shlex
-from dataclasses import dataclass
 from types import SimpleNamespace
 
 import pytest
@@ -10,7 +8,6 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.revert.checks.reverts import Revertible
 from runbook.revert.preparation.deletion_sources import DeletionSources
-from tests.support import repair_plans
 from tests.support.deleted_shop import make_object
 from tests.support.driver.in_process import invoke
 from tests.support.following_advice import reference_of
@@ -59,20 +56,6 @@ def test_a_namespace_that_exists_again(world, team_plan):  # noqa: F811
     assert follow(refused, until="").exit_code == 0
 
 
-@dataclass
-class RevertDraft:
-    typed_source: str
-    hosts: tuple = ()
-
-    def with_access(self, entry):
-        return entry
-
-    def render(self, entries):
-        (entry,) = entries
-        keys = {"revert": entry.target, "from": entry.source, "through": entry.through}
-        return repair_plans.text(json.dumps({key: value for key, value in keys.items() if value})[1:-1])
-
-
 @pytest.fixture
 def mistake(world, monkeypatch):
     """The revisions before and after a ConfigMap was changed. The backup has the state before."""
@@ -80,9 +63,6 @@ def mistake(world, monkeypatch):
     def check(plan, _, **options):
         return SimpleNamespace(findings=world.judged(Revertible(), plan), build_refusal=lambda: None)
 
-    monkeypatch.setattr(
-        "runbook.triage.plan_writing.repair_writer.draft_undelete", lambda request: RevertDraft(request.snapshot)
-    )
     monkeypatch.setattr("runbook.operate.run.run_first_checks", check)
     world.put(make_object("Namespace", "shop"), make_object("ConfigMap", "changed", data={"value": "good"}))
     before = str(world.writes[-1][0])

@@ -16,7 +16,7 @@ from runbook.revert.checks.afterwards import Undeleted
 from runbook.revert.checks.reverts import Reverted
 from runbook.revert.parcel import parcel
 from runbook.revert.parcel.scopes import Purpose
-from runbook.revert.view.reverted_fields import _format_updates
+from runbook.revert.view.reverted_fields import format_fields
 from tests.support.deleted_shop import SHOP, make_object
 from tests.unit.revert.test_revert import OLD_DATA, build_plan, find_note, list_work, mark_revision, select
 
@@ -278,6 +278,6 @@ def test_helm_rollback_is_not_advised_if_it_would_scale_down_a_conflict_that_del
 
 def test_the_differences_do_not_show_a_record_in_a_config_map_because_it_has_the_secrets(world):
     before, through = upgrade(world, kind="ConfigMap")
-    shown = "\n".join(line for lines in _format_updates(select(world, before, through=through)) for line in lines)
+    shown = "\n".join(format_fields(select(world, before, through=through)))
     assert "data.release" in shown
     assert "H4sI" not in shown  # gzip in base64

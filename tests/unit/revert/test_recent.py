@@ -4,8 +4,8 @@ import shlex
 
 import pytest
 
-from runbook.base.errors import NotFound
 from runbook.operate.view.report.aftercare import _undelete_tasks
+from runbook.revert.preparation.recent_deletions import NamespaceExists
 from runbook.revert.saved.kept_copy import KeptCopy
 from tests.support.deleted_shop import SHOP, WEB, key, make_object
 
@@ -66,7 +66,7 @@ def test_a_namespace_that_exists_leads_to_what_it_has_lost(uninstalled, declined
     if declined_earlier:
         uninstalled.save("cm/shop/settings")
         uninstalled.compact()
-    with pytest.raises(NotFound) as refusal:
+    with pytest.raises(NamespaceExists) as refusal:
         uninstalled.save("namespace/shop")
     uninstalled.compact()
     follow(uninstalled, refusal.value.next[0].command)

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.base.errors import NoSuchState, NotFound, Refused, UsageError
+from runbook.base.errors import FinalRefusal, NotFound, Refused, UsageError
 from runbook.base.layout import Screen
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.advice.repairs import advice_for_repair
@@ -243,7 +243,7 @@ def test_a_resumed_run_does_not_select_a_change_from_after_the_question(world, s
 def test_a_compacted_moment_is_refused(world, shop):
     before, _ = make_mistake(world, shop)
     world.compact()
-    with pytest.raises(NoSuchState) as refusal:
+    with pytest.raises(FinalRefusal, match="no source has the state") as refusal:
         select(world, before)
     assert refusal.value.reference == "moment-outside-window"
 

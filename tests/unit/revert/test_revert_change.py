@@ -1,28 +1,17 @@
 """What a revert selects if its plan lists the revisions of a change."""
 
-import io
-import json
-
 import pytest
 
-from runbook.base.errors import NoSuchState, Refused
-from runbook.operate.forks.earlier_logs import LogSearch
-from runbook.plan.file import load as planfile
+from runbook.base.errors import FinalRefusal, Refused
 from runbook.plan.file.problems import PlanErrors
-from runbook.plan.plan_keys import values_by_key
 from runbook.plan.repairs import Revert
 from runbook.revert.apply import updates
 from runbook.revert.deletions.history import DeletionHistory
 from runbook.revert.parcel import parcel
-from runbook.revert.preparation import deleted_objects
 from runbook.revert.preparation.deletion_sources import DeletionSources
-from runbook.triage.plan_writing.repair_writer import UndeleteDraft
-from tests.support import repair_plans
 from tests.support.deleted_shop import make_object
-from tests.support.driver.in_process import invoke
-from tests.support.made_log import MadeLog
 from tests.unit.revert import test_helm
-from tests.unit.revert.test_revert import build_plan, find_note, list_work, mark_revision, select
+from tests.unit.revert.test_revert import build_plan, list_work, mark_revision, select
 
 STORE = "file:///backups?latest"
 
@@ -149,7 +138,7 @@ def test_a_change_that_has_outlasted_a_compaction_is_read_from_two_moments(shop,
         return DeletionHistory(moments.get(until) or shop.database(), [])
 
     monkeypatch.setattr(DeletionSources, "open_history", open_history)
-    with pytest.raises(NoSuchState):
+    with pytest.raises(FinalRefusal, match="no source has the state"):
         select_change(shop, own)
     packed = select_change(shop, own, source=STORE)
     assert list_work(packed) == {"prices": "update", "pruned": "create"}
@@ -163,7 +152,7 @@ def test_the_saved_copy_serves_the_same_change_but_not_its_whole_time(shop):
     selected = list_work(select_change(shop, own))
     shop.compact()
     assert list_work(select_change(shop, own)) == selected
-    with pytest.raises(NoSuchState):
+    with pytest.raises(FinalRefusal, match="no source has the state"):
         select(shop, own[0] - 1, "/registry/", through=own[-1])
 
 
@@ -219,40 +208,6 @@ def test_a_helm_upgrade_gets_its_revision_but_an_edit_during_its_wait_gets_none(
     upgrade = [revision for revision in range(first, mark_revision(world) + 1) if revision not in edits]
     assert list_work(select_change(world, edits)) == {"prices": "update", "texts": "update"}
     assert list_work(select_change(world, upgrade))["sh.helm.release.v1.shop.v3"] == "create"
-
-
-def test_the_command_writes_a_plan_with_the_revisions_and_names_the_revocation(shop, monkeypatch, tmp_path):
-    log = MadeLog(revision=mark_revision(shop) - 3)
-    log.write("configmaps/shop/prices")
-    log.wait(60)
-    number = log.write("configmaps/shop/prices", "argocd")
-    put(shop, "prices", value="bad")
-    revoked = log.delete("configmaps/shop/access")
-    delete(shop, "access")
-
-    def render(_, entries):
-        values = {key: value for key, value in values_by_key(entries[0]).items() if value and key in entries[0].options}
-        return repair_plans.text(json.dumps({"revert": entries[0].target, **values})[1:-1])
-
-    def open_logs(search):
-        opened = log.as_change_log()
-        search.stack.callback(opened.writes.close)
-        return [opened]
-
-    monkeypatch.setattr(UndeleteDraft, "render", render)
-    monkeypatch.setattr(
-        "runbook.triage.plan_writing.repair_writer.draft_undelete", lambda _: UndeleteDraft(None, (), "")
-    )
-    monkeypatch.setattr(LogSearch, "open_logs", open_logs)
-    done = invoke("revert", "--change", str(number), "--host=cp1", "-o", str(tmp_path / "revert.yaml"))
-    assert done.exit_code == 0, done.output
-    plan = planfile.load(tmp_path / "revert.yaml", repairs=True)
-    packed = deleted_objects.capture_deleted_objects(plan, io.StringIO()).deleted_objects
-    assert list_work(packed) == {"prices": "update"}
-    assert str(plan.repair[0]) == f"revert change {number}: by argocd, 1 updated: configmaps/shop/prices"
-    note = find_note(packed, "unattributed-changes")
-    assert "configmaps/shop/access" in note.saw
-    assert f"--change {revoked}" in note.do
 
 
 @pytest.mark.parametrize(("kind", "work"), [("RoleBinding", "conflict"), ("ConfigMap", "create")])

@@ -15,10 +15,9 @@ from runbook.revert.preparation import backup_search
 from runbook.revert.preparation.backup_search import BackupPlace
 from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.snapshots.sources.copies.in_store import STRANGE_OWNER
-from runbook.triage.plan_writing.repair_writer import UndeleteDraft
-from tests.support import repair_plans
 from tests.support.deleted_shop import make_object
 from tests.support.driver.in_process import invoke
+from tests.unit.revert.world import use_made_hosts
 
 NEWER, OLDER = "host://m1/var/backups/newer.db", "host://m1/var/backups/older.db"
 
@@ -38,13 +37,7 @@ def moment(world, monkeypatch):
             raise Refused("no log leads there", reference="moment-outside-window")
         return DeletionHistory(world.backups.get(source) or world.database(), [])
 
-    def render(_, entries):
-        return repair_plans.text("; ".join(f"revert: {entry.target}, from: '{entry.source}'" for entry in entries))
-
-    monkeypatch.setattr(UndeleteDraft, "render", render)
-    monkeypatch.setattr(
-        "runbook.triage.plan_writing.repair_writer.draft_undelete", lambda _: UndeleteDraft(None, (), "")
-    )
+    use_made_hosts(monkeypatch)
     monkeypatch.setattr(DeletionSources, "open_history", open_history)
     monkeypatch.setattr(backup_search, "places_on_hosts", lambda *_: [BackupPlace(NEWER), BackupPlace(OLDER)])
     return revision

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.base.errors import NoSuchState, Refused
+from runbook.base.errors import FinalRefusal, Refused
 from runbook.base.layout import Screen
 from runbook.plan import note_ids
 from runbook.revert.apply import updates
@@ -230,7 +230,7 @@ def test_a_conflict_can_be_overwritten_from_the_saved_copy(world, declined):
 
 def test_a_saved_copy_does_not_answer_for_changes_that_it_lacks(world, declined):
     world.compact()
-    with pytest.raises(NoSuchState):
+    with pytest.raises(FinalRefusal, match="no source has the state"):
         select(world, declined[0])
 
 

@@ -3,9 +3,11 @@
 import gzip
 import io
 import json
+import sys
 import tempfile
 import time
 import uuid
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from urllib.parse import urlsplit
 
@@ -14,6 +16,8 @@ from runbook.control_plane.checks.asking import Survey
 from runbook.control_plane.checks.surveyed import ExaminingCheck
 from runbook.control_plane.facts.records import Facts
 from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.forks.replaced_data import ReplacedDataListing
+from runbook.plan.plan_keys import values_by_key
 from runbook.plan.step import Result, RunInputs
 from runbook.revert.apply import cluster_objects, work
 from runbook.revert.checks.afterwards import Undeleted, UndeletedWork
@@ -21,9 +25,10 @@ from runbook.revert.checks.beforehand import Undeletable
 from runbook.revert.deletions.history import DeletionHistory
 from runbook.revert.parcel import parcel
 from runbook.revert.parcel.item import id_of
-from runbook.revert.preparation import deleted_copies, deleted_objects
+from runbook.revert.preparation import backup_search, deleted_copies, deleted_objects
 from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.snapshots.members.recovery.rebuild import open_database
+from runbook.triage.plan_writing import repair_writer
 from tests.support import repair_plans
 from tests.support.deleted_shop import key, make_object, terminating
 from tests.support.snapshot_file import keyspace, revision
@@ -157,3 +162,33 @@ class World:
     @property
     def not_back(self):
         return [name for one in self.findings for name in one.data.get("not_back", ())]
+
+
+@dataclass(frozen=True)
+class MadeDraft:
+    """The hosts of `revert` and `undelete`, without a login. It renders the plan of any entries."""
+
+    typed_source: str = ""
+    hosts: tuple = ()
+
+    def render(self, entries):
+        return repair_plans.text(
+            "; ".join(json.dumps(_values_of(entry))[1:-1].replace("; ", ", ") for entry in entries)
+        )
+
+
+def _values_of(entry):
+    values = {name: value for name, value in values_by_key(entry).items() if value and name in entry.options}
+    return {entry.verb: entry.target, **values}
+
+
+def use_made_hosts(monkeypatch):
+    """Let the commands work on hosts that have no backups, and no data that a restore has replaced."""
+    monkeypatch.setattr(repair_writer, "draft_undelete", lambda request: MadeDraft(request.snapshot))
+    monkeypatch.setattr(backup_search, "find_replaced_data", lambda _: ReplacedDataListing([], []))
+
+
+def answer_on_terminal(monkeypatch, *answers):
+    """Let the command find a terminal, on which somebody gives these answers in turn."""
+    monkeypatch.setattr("click.testing._NamedTextIOWrapper.isatty", lambda stream: stream is sys.stdin, raising=False)
+    monkeypatch.setattr("runbook.base.process.read_answer", iter(answers).__next__)
