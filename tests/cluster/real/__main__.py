@@ -21,6 +21,7 @@ FILES = (
     "overlapping_changes.py",
     "helm.py",
     "bad_release.py",
+    "twin/scenarios.py",
     "gitops.py",
     "before_the_outage.py",
     "test_meddler.py",

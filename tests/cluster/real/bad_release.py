@@ -9,7 +9,7 @@ import pytest
 
 from tests.cluster.real.api import Json, deployment, namespace, unique
 from tests.cluster.real.building import PAUSE_IMAGE
-from tests.cluster.real.helm import helm_program
+from tests.cluster.real.deployment_tools import helm_program
 from tests.cluster.real.judge import eventually
 from tests.support.driver.real import RealDriver
 

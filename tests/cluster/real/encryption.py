@@ -48,6 +48,11 @@ def use_keys(lab: Lab, *keys: dict[str, str]) -> None:
     eventually("the API servers are ready", lambda: servers_not_ready(lab))
 
 
+def is_on(lab: Lab) -> bool:
+    """Return True if every API server runs with an encryption configuration."""
+    return not _without_option(lab)
+
+
 def _switched_on(lab: Lab, host: Host) -> bool:
     """Add the option and its directory to the API server's manifest; False where they are there."""
     pod = yaml.safe_load(lab.exec(host.name, ["cat", MANIFEST], check=True).stdout)

@@ -6,17 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from runbook.lab.programs import cache_dir, locked
 from tests.cluster.real.api import deployment, unique
+from tests.cluster.real.deployment_tools import helm_program
 from tests.cluster.real.large import compact
 from tests.support.driver.real import RealDriver
-from tools import condaforge
 
 pytestmark = pytest.mark.real
 
-HELM = condaforge.Package(
-    "kubernetes-helm", "4.2.0", "h519d9b9_0", "3ffe57d53a8e727ac8c896efad0c2cd334bda2aa9d79332a0b63beccbbff693b"
-)
 TEMPLATE = """
 {{- $old := lookup "v1" "Secret" .Release.Namespace "shop" }}
 apiVersion: v1
@@ -34,14 +30,6 @@ kind: Service
 metadata: {name: shop}
 spec: {selector: {app: shop}, ports: [{port: 80}]}
 """
-
-
-def helm_program() -> Path:
-    home = cache_dir() / f"helm-{HELM.version}"
-    with locked(home):
-        if not (home / "helm").exists():
-            condaforge.install("Helm", [HELM], ["helm"], home, otherwise=f"put helm into {home}")
-    return home / "helm"
 
 
 def write_chart(directory: Path) -> str:

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.real.api import deployment, unique
-from tests.cluster.real.helm import helm_program
+from tests.cluster.real.deployment_tools import helm_program
 from tests.cluster.real.judge import eventually
 from tests.cluster.real.large import compact
 from tests.cluster.real.recoveries import wait_until_shipped, write_followed_backup

@@ -1,0 +1,2 @@
+image: ""
+size: good-size

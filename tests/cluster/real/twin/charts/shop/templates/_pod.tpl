@@ -1,0 +1,6 @@
+{{- define "pod" }}
+tolerations: [{operator: Exists}]
+terminationGracePeriodSeconds: 1
+automountServiceAccountToken: false
+enableServiceLinks: false
+{{- end }}

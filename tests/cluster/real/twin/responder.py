@@ -1,0 +1,77 @@
+"""The responder reads `history`, reverts the first line of the mistake, and answers each question truthfully."""
+
+import json
+import re
+import shlex
+from dataclasses import dataclass
+from datetime import datetime
+
+from tests.cluster.real.twin.team import Team
+from tests.support.driver.real import RealDriver
+from tests.support.errors import next_steps
+
+_LINE_OF_HISTORY = re.compile(r"^\S*\d\d:\d\d:\d\d\S* +~?(\d+) ", re.MULTILINE)
+_LINE_OF_PROGRESS = re.compile(r"^\+\d+:\d\d.*\n", re.MULTILINE)
+_MAX_REFUSALS = 10
+
+
+@dataclass(frozen=True)
+class Lines:
+    """The numbers of the mistake's lines in `history`."""
+
+    numbers: list[int]
+    is_in_one_namespace: bool
+
+
+@dataclass(frozen=True)
+class Ending:
+    """``questions`` counts the related changes that had to be decided. ``screen`` is that of the last command."""
+
+    exit_code: int
+    questions: int
+    screen: str
+
+    @property
+    def result(self) -> str:
+        """What follows the last line of progress."""
+        return _LINE_OF_PROGRESS.split(self.screen)[-1]
+
+
+def read_history(responder: RealDriver, team: Team, since: datetime, revisions: range) -> Lines:
+    """Find the lines with a write of the mistake, which alone wrote to the application during these revisions."""
+    command = ("history", *responder.hosts(), "--since", f"{since:%FT%TZ}")
+    listed = [int(number) for number in _LINE_OF_HISTORY.findall(responder.runbook(*command).stdout)]
+    writes = [
+        write
+        for write in json.loads(responder.execute(*command, "--output=json").stdout)["changes"]
+        if write["change"] in listed and write["revision"] in revisions
+        if team.name in write["key"] and team.office not in write["key"]
+    ]
+    numbers = [number for number in listed if any(write["change"] == number for write in writes)]
+    assert numbers, f"history has no line for the revisions of the mistake, {revisions}"
+    return Lines(numbers, all(f"/{team.name}/" in write["key"] for write in writes))
+
+
+def revert_with_yes(responder: RealDriver, lines: Lines) -> Ending:
+    """Answer each refusal with one of its two commands, or with a mix of both if neither is true."""
+    words = ["revert", *map(str, responder.hosts()), "--change", str(lines.numbers[0]), "--yes"]
+    questions = 0
+    for _ in range(_MAX_REFUSALS):
+        done = responder.runbook(*words, code=None)
+        if done.exit_code != 3 or not re.search(r"^Reference: +related-changes$", done.stderr, re.MULTILINE):
+            return Ending(done.exit_code, questions, done.output)
+        offers = [shlex.split(step.command)[1:] for step in next_steps(done.stderr) if step.verb == "revert"]
+        including, keeping = sorted(offers, key=lambda offer: len(_list_numbers(offer, "--keep")))
+        related = _list_numbers(including, "--change") - _list_numbers(words, "--change")
+        questions += len(related)
+        if related.issubset(lines.numbers):
+            words = including
+        elif related.isdisjoint(lines.numbers):
+            words = keeping
+        else:
+            words += [f"--change={number}" if number in lines.numbers else f"--keep={number}" for number in related]
+    raise AssertionError("the refusals do not end")
+
+
+def _list_numbers(words: list[str], option: str) -> set[int]:
+    return {int(number) for number in re.findall(rf"{option}[ =](\d+)", " ".join(words))}
