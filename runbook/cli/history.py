@@ -27,8 +27,8 @@ from runbook.snapshots.members.recovery.change_log import Restore
 from runbook.triage.plan_writing.init import InitRequest, make_plan, parse_login
 lazy from runbook.cli.history_change import show_change
 
-HINT = """Times are in UTC, and can be some seconds early. ~ marks an estimated revision.
-To restore the whole cluster instead, add ?until=REVISION to spec.snapshot.from, with the change's number minus 1."""
+HINT = "Times are in UTC, and can be some seconds early. ~ marks an estimated revision."
+RESTORE_HINT = "To restore the whole cluster instead, use ?until= with the number minus 1."
 REVERT_HINT = "`runbook revert --change NUMBER` undoes a change without an outage."
 
 
@@ -137,7 +137,16 @@ def _print_changes(plan: RestorePlan, selection: ChangeFilter, plan_file: Path |
         for line in lines:
             click.echo(line)
         remarks = " ".join([*view.describe_reach(logs, selection.since), *log_search.problems, *hints])
-        click.echo("\n".join([*Screen.current().wrap(remarks), *view.describe_earlier_sources(logs)]), err=True)
+        click.echo(
+            "\n".join(
+                [
+                    *Screen.current().wrap(remarks),
+                    *Screen.current().wrap(RESTORE_HINT),
+                    *view.describe_earlier_sources(logs),
+                ]
+            ),
+            err=True,
+        )
 
 
 def _format_revert_command(plan_file: Path | None, namespace: str) -> list[str]:

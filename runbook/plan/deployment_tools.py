@@ -7,7 +7,7 @@ copy them. Unless a client names its manager, the API server takes the first wor
 import re
 from functools import lru_cache
 
-HELM, KUBECTL = "helm", "kubectl"
+HELM, KUBECTL, PULUMI = "helm", "kubectl", "Pulumi"
 KUBERNETES_MANAGERS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet")
 
 _MANAGERS = {
@@ -16,10 +16,11 @@ _MANAGERS = {
     "Argo CD": r"argocd(-controller|-application-controller|-server)?",
     "Flux": r"flux|kustomize-controller|helm-controller",
     "Terraform": r"terraform(-provider-.+)?|hashicorp",
-    "Pulumi": r"pulumi-(resource-)?kubernetes(-.+)?",
+    PULUMI: r"pulumi-(resource-)?kubernetes(-.+)?",
     "Rancher Fleet": r"fleetagent",
     "kapp": r"kapp",
     "k9s": r"k9s",
+    "a web console": r"mozilla",  # it passes on the user agent of a person's browser
     "runbook": r"runbook",
 }
 """Case is ignored, because Helm writes a chart's objects as `helm`, and its own records as `Helm`."""

@@ -11,6 +11,8 @@ type Application = tuple[str, str]
 
 DEFINITIONS = b"/registry/apiextensions.k8s.io/customresourcedefinitions/"
 CREATED, UPDATED, DELETED = "created", "updated", "deleted"
+RECREATED = "recreated"
+"""The object was deleted, and then created again."""
 WRITTEN = "written"
 """The log does not show whether the object had existed."""
 _EFFECTS = {"create": CREATED, "update": UPDATED, "put": WRITTEN}
@@ -58,7 +60,7 @@ class Change:
             if write.verb in DELETION_VERBS:
                 effects[write.key] = DELETED
             else:
-                effects[write.key] = UPDATED if earlier == DELETED else earlier or _EFFECTS[write.verb]
+                effects[write.key] = RECREATED if earlier == DELETED else earlier or _EFFECTS[write.verb]
         return effects
 
 

@@ -3,13 +3,11 @@
 from collections.abc import Iterable, Iterator, Sequence
 
 from runbook.revert.changes.change import CREATED, DEFINITIONS, Change
-from runbook.revert.changes.values import Place, ReadValue, list_values, read_object
+from runbook.revert.changes.values import Place, ReadValue, list_values, read_object, select_content
 from runbook.snapshots.etcd_files.format.object_names import kind_of
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
-
-_NO_CONTENT = ("apiVersion", "kind", "metadata", "status")
 
 
 def is_undone(change: Change, reverts: Sequence[Change], read_value: ReadValue) -> bool:
@@ -41,11 +39,7 @@ def _has_put_back(first: LogEvent, last: LogEvent, revert: LogEvent, read_value:
 
 def _list_fields(body: Json) -> dict[Place, object]:
     marks = {name: body["metadata"].get(name) or {} for name in ("labels", "annotations")}
-    return dict(list_values({**_select_content(body), "metadata": marks}))
-
-
-def _select_content(body: Json) -> Json:
-    return {name: value for name, value in body.items() if name not in _NO_CONTENT}
+    return dict(list_values({**select_content(body), "metadata": marks}))
 
 
 def list_damaged_changes(change: Change, others: Iterable[Change], read_value: ReadValue) -> Iterator[Change]:
@@ -70,7 +64,7 @@ def _was_pruned(write: LogEvent, definition: Json, read_value: ReadValue) -> boo
     before, after = (read_object(read_value, entry, write.key) for entry in (write.previous_entry, write.entry))
     if not (before and after):
         return False
-    lost = dict(list_values(_select_content(before))).keys() - dict(list_values(after)).keys()
+    lost = dict(list_values(select_content(before))).keys() - dict(list_values(after)).keys()
     versions = field_at(definition, ("spec", "versions")) or ()
     schemas = [field_at(version, ("schema", "openAPIV3Schema")) for version in versions]
     return any(not _allows(schema, place) for schema in schemas for place in lost)

@@ -4,14 +4,15 @@ The log does not name a writer. A value shows its field managers, each with the 
 no value, so only the deleted object's last value says anything, and only if the log still has that value.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from enum import Enum, auto
 from functools import lru_cache
 from typing import NamedTuple
 
-from runbook.plan.deployment_tools import HELM, KUBERNETES_MANAGERS, find_tool
+from runbook.plan.deployment_tools import HELM, KUBERNETES_MANAGERS, PULUMI, find_tool
+from runbook.revert.changes.change import Application
 from runbook.revert.changes.metadata import FieldManager, Metadata, is_same_content, parse_metadata
-from runbook.revert.changes.values import ReadValue
+from runbook.revert.changes.values import ReadValue, list_values
 from runbook.revert.merge.marks import RUNBOOK_MANAGER
 from runbook.snapshots.etcd_files.format.object_names import kind_of, parts_of
 from runbook.snapshots.etcd_files.objects.controlled import is_made_by
@@ -33,11 +34,15 @@ _IN_EVERY_NAMESPACE = (("serviceaccounts", "default"), ("configmaps", "kube-root
 _APPLICATION_MARKS = {
     HELM: ("meta.helm.sh/release-namespace", "meta.helm.sh/release-name"),
     "Flux": ("kustomize.toolkit.fluxcd.io/namespace", "kustomize.toolkit.fluxcd.io/name"),
-    "kubectl": ("applyset.kubernetes.io/part-of",),
     "kapp": ("kapp.k14s.io/app",),
 }
 """The labels or annotations with which a tool marks the objects of one release or application."""
 _ARGO_CD = "Argo CD"
+APPLY_SET = "ApplySet"
+_APPLY_SET_LABELS = ("applyset.kubernetes.io/part-of", "applyset.kubernetes.io/id")
+"""The label of an ApplySet's objects, and that of its parent."""
+_BUILT_IN_MANAGERS = (*KUBERNETES_MANAGERS, "clusterrole-aggregation-controller", "api-priority-and-fairness-config-")
+"""How the names of Kubernetes' own field managers begin."""
 INSTANCE_LABEL = "app.kubernetes.io/instance"
 
 
@@ -61,8 +66,8 @@ class Evidence(NamedTuple):
     """The time that the API server has recorded for the manager; 0 if there is none."""
 
     @property
-    def applications(self) -> Mapping[str, str]:
-        """The release or application that the object belongs to, by the name of the tool that has marked it."""
+    def applications(self) -> frozenset[Application]:
+        """The releases, applications and ApplySets that the object belongs to, by its marks."""
         marks = self.metadata.marks
         found = {
             tool: "/".join(marks.get(name, "") for name in names)
@@ -73,7 +78,26 @@ class Evidence(NamedTuple):
             found[_ARGO_CD] = tracking_id.partition(":")[0]
         elif _ARGO_CD in _list_tools(self.metadata):  # many others set the label that Argo CD tracks by default
             found[_ARGO_CD] = marks.get("argocd.argoproj.io/instance") or marks.get(INSTANCE_LABEL, "")
-        return found
+        found[APPLY_SET] = next(filter(None, map(marks.get, _APPLY_SET_LABELS)), "")
+        return frozenset((tool, name) for tool, name in found.items() if name)
+
+    @property
+    def release(self) -> str:
+        """NAMESPACE/NAME of the object's Helm release; "" if it has none."""
+        return dict(self.applications).get(HELM, "")
+
+    @property
+    def application(self) -> Application | None:
+        """The application that the writer has deployed. Another tool's marks say nothing about the writer."""
+        names = dict(self.applications)
+        tool = APPLY_SET if APPLY_SET in names and self._manages_apply_set_label() else find_tool(self.manager)
+        return (tool, names[tool]) if tool in names else None
+
+    def _manages_apply_set_label(self) -> bool:
+        """An ApplySet can have any field manager, and `kubectl scale` can have the same name."""
+        labels = {("f:metadata", "f:labels", f"f:{label}") for label in _APPLY_SET_LABELS}
+        own = (one for one in self.metadata.managers if one.name == self.manager and one.time == self.time)
+        return any(labels & manager.list_fields() for manager in own)
 
 
 class Witness:
@@ -99,7 +123,8 @@ class Witness:
         kind = kind_of(event.key)
         is_later_step = previous is not None and previous.is_terminating
         is_controllers_kind = kind in _KINDS_OF_CONTROLLERS and kind != "nodes" and not _list_tools(metadata)
-        if is_later_step or is_controllers_kind or is_made_by(kind, list(metadata.owners)):
+        is_api_servers = {manager.name for manager in metadata.managers} == {"kube-apiserver"} and _is_custom(kind)
+        if is_later_step or is_controllers_kind or is_api_servers or is_made_by(kind, list(metadata.owners)):
             return Evidence(Origin.CONSEQUENCE, "", metadata)
         return Evidence(Origin.OPERATOR if _is_operators_record(kind, metadata) else Origin.CHANGE, "", metadata)
 
@@ -112,14 +137,18 @@ class Witness:
         is_in_run = any(manager.name == RUNBOOK_MANAGER for manager in metadata.managers)
         if is_in_run and writer.name == "kubectl" and not writer.subresource:
             writer = writer._replace(name=RUNBOOK_MANAGER)  # a run uses `kubectl apply set-last-applied`
-        if _is_by_kubernetes(event, writer) or self._leaves_content(event):
+        if find_tool(writer.name) == PULUMI:
+            writer = writer._replace(name="pulumi-kubernetes")  # each object's manager has a random suffix
+        previous = self._read_metadata(event.previous_entry, event.key) or metadata
+        is_status_update = writer.subresource == "status" and previous.content == metadata.content
+        if is_status_update or _is_by_kubernetes(event, writer) or self._leaves_content(event):
             origin = Origin.CONSEQUENCE
         elif find_tool(writer.name):
             origin = Origin.CHANGE
         elif kind in _KINDS_OF_CONTROLLERS:
             origin = Origin.CONSEQUENCE
         elif (writer.name and _is_custom(kind)) or _is_operators_record(kind, metadata):
-            origin = Origin.OPERATOR
+            origin = Origin.CHANGE if _takes_deployed_field(metadata, previous) else Origin.OPERATOR
         else:
             origin = Origin.CHANGE
         return Evidence(origin, writer.name, metadata, writer.time)
@@ -187,10 +216,31 @@ def _choose_newest(managers: Sequence[FieldManager]) -> FieldManager:
 
 
 def _is_by_kubernetes(event: LogEvent, writer: FieldManager) -> bool:
-    if writer.name or writer.subresource:
-        return writer.subresource == "status" or writer.name in KUBERNETES_MANAGERS
-    kind, _, name = parts_of(event.key)
-    return event.verb != "update" and (kind, name) in _IN_EVERY_NAMESPACE
+    """Return True for the work of Kubernetes' own controllers, and for the objects that a new cluster begins with."""
+    is_new = event.verb != "update"
+    if writer.name:
+        return writer.name.startswith(_BUILT_IN_MANAGERS) or (is_new and writer.name == "kubeadm")
+    kind, namespace, name = parts_of(event.key)
+    is_controllers_account = (kind, namespace) == ("serviceaccounts", "kube-system")  # it has no field to manage
+    return is_new and (is_controllers_account or (kind, name) in _IN_EVERY_NAMESPACE)
+
+
+def _takes_deployed_field(metadata: Metadata, previous: Metadata) -> bool:
+    """Return True if a write has changed or removed a field that a deployment tool had set."""
+    if not _list_tools(previous) or previous.content == metadata.content:
+        return False
+    if any(find_tool(manager.name) for manager in _find_extra_fields(previous, metadata)):
+        return True
+    # If the API server drops a field that the definition lacks, the field stays with its manager.
+    lost = _list_names(previous.content) - _list_names(metadata.content)
+    deployed = (member for one in previous.managers if find_tool(one.name) for member in one.list_fields())
+    return any(tuple(name[2:] for name in member if name.startswith("f:")) in lost for member in deployed)
+
+
+def _list_names(content: object) -> set[tuple[str, ...]]:
+    """Return the names that lead to each field, without the indexes of lists."""
+    places = {tuple(step for step in place if isinstance(step, str)) for place, _ in list_values(content)}
+    return {place[:length] for place in places for length in range(1, len(place) + 1)}
 
 
 def _list_tools(metadata: Metadata) -> set[str]:

@@ -10,9 +10,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from runbook.plan.deployment_tools import HELM, find_tool
-from runbook.revert.changes.change import DEFINITIONS, Change, find_namespace
-from runbook.revert.changes.evidence import Evidence, Origin, Witness
+from runbook.plan.deployment_tools import HELM, KUBECTL, PULUMI, find_tool
+from runbook.revert.changes.change import DEFINITIONS, Application, Change, find_namespace
+from runbook.revert.changes.evidence import APPLY_SET, Evidence, Origin, Witness
 from runbook.revert.changes.releases import Releases, parse_record
 from runbook.revert.changes.values import ReadValue
 from runbook.revert.merge.marks import RUNBOOK_MANAGER
@@ -25,10 +25,9 @@ PERIOD_SECONDS = 600
 """A writer that has not paused during a whole period of the clock begins a new change with each further period."""
 _REPEAT_SECONDS = 3
 """A tool that writes an object again after a longer time has been started again."""
-_TOOLS_OF_MANY = ("kubectl", HELM)
+_TOOLS_OF_MANY = (KUBECTL, HELM, PULUMI)
 """Every team has these under the same name, so only the namespace tells their changes apart."""
-_TERRAFORM = "Terraform"
-"""One run writes under several names: each provider has its own, and `kubernetes_manifest` has another."""
+_APPLY_SET_MANAGER = "kubectl-applyset"
 
 
 class Grouping(NamedTuple):
@@ -44,7 +43,7 @@ def group_changes(events: Iterable[LogEvent], read_value: ReadValue, since: floa
     Each change is whole, and is the same for every ``since``. Values that have no bearing on them are not read.
     """
     witness = Witness(read_value)
-    grouper = _Grouper(witness)
+    grouper = _Grouper(witness, Releases(read_value))
     is_needed = False
     for event in events:
         witness.log_began_at = witness.log_began_at or event.time
@@ -59,7 +58,7 @@ class _Writer(NamedTuple):
     """What the writes of one change have in common."""
 
     name: str
-    application: str = ""
+    application: Application | None = None
     namespace: bytes = b""
     deletes: bool = False
 
@@ -95,7 +94,8 @@ class _Streaks:
         return streak.change
 
     def _begin(self, writer: _Writer, manager: str) -> Change:
-        self.changes.append(Change(manager, writer.application))
+        tool, name = writer.application or ("", "")
+        self.changes.append(Change(manager, APPLY_SET if tool == APPLY_SET else name))  # an ApplySet's name is a hash
         return self.changes[-1]
 
 
@@ -116,18 +116,24 @@ class _ApplicationWrite(NamedTuple):
     change: Change
 
 
+class _Unsigned(NamedTuple):
+    """A write that only later writes can attribute. ``whole`` is the wholesale deletion that it begins."""
+
+    event: LogEvent
+    manager: str
+    applications: frozenset[Application]
+    whole: Change | None = None
+
+
 class _Grouper:
-    def __init__(self, witness: Witness) -> None:
+    def __init__(self, witness: Witness, releases: Releases) -> None:
         self.operator_writes: list[LogEvent] = []
         self._witness = witness
-        self._releases = Releases()
+        self._releases = releases
         self._streaks = _Streaks()
-        self._wholesale: list[Change] = []
-        """The deletions of namespaces, of definitions and of ranges of keys."""
         self._terminating: dict[bytes, Change] = {}
-        self._deletions: list[tuple[LogEvent, tuple[tuple[str, str], ...]]] = []
-        """Each has its applications. Argo CD prunes before it applies, so a later write may show who has deleted it."""
-        self._application_writes: dict[tuple[str, str], list[_ApplicationWrite]] = defaultdict(list)
+        self._unsigned: list[_Unsigned] = []
+        self._application_writes: dict[Application, list[_ApplicationWrite]] = defaultdict(list)
         self._last_entry = 0
         self._same_revision: dict[int, list[LogEvent]] = defaultdict(list)
         """By entry, the writes after the first one. One revision is never in two changes."""
@@ -140,14 +146,20 @@ class _Grouper:
             self._last_entry = event.entry
 
     def finish(self) -> list[Change]:
-        """Place the deletions, and return all changes in order."""
-        for event, applications in self._deletions:
-            if change := self._find_pruner(event, applications):
-                change.writes.append(event)
+        """Place the writes that name no release or writer, and return all changes in order."""
+        wholesale = []
+        for event, manager, applications, whole in self._unsigned:
+            is_deletion = event.verb in DELETION_VERBS
+            change = self._releases.claim(event) or (self._join_sync(event, applications) if is_deletion else None)
+            if change:
+                change.writes += whole.writes[1:] if whole else ()
+            elif whole:
+                whole.applications.update(applications)
+                wholesale.append(whole)
             else:
-                change = self._streaks.add(_Writer("", namespace=find_namespace(event.key), deletes=True), event)
-                change.applications.update(applications)
-        changes = [*self._wholesale, *self._releases.changes, *self._streaks.changes]
+                writer = _Writer(manager, namespace=find_namespace(event.key), deletes=is_deletion)
+                self._streaks.add(writer, event, manager).applications.update(applications)
+        changes = [*wholesale, *self._releases.changes, *self._streaks.changes]
         for change in changes:
             change.writes += [other for write in change.writes for other in self._same_revision.get(write.entry, ())]
             change.writes.sort(key=lambda write: write.entry)
@@ -163,7 +175,7 @@ class _Grouper:
             if not (is_container or event.end):
                 return False
             change = Change()
-            self._wholesale.append(change)
+            self._unsigned.append(_Unsigned(event, "", self._witness.examine(event).applications, change))
             if is_container:
                 self._terminating[event.key] = change
         change.writes.append(event)
@@ -188,32 +200,41 @@ class _Grouper:
         if evidence.origin is Origin.OPERATOR:
             self.operator_writes.append(event)
             return False
-        if event.verb in DELETION_VERBS:
-            self._deletions.append((event, tuple(evidence.applications.items())))
+        is_hook = find_tool(evidence.manager) == HELM and not evidence.application
+        if is_hook or not evidence.manager:
+            applications = frozenset() if is_hook else evidence.applications
+            self._unsigned.append(_Unsigned(event, evidence.manager, applications))
         else:
             self._add_put(event, evidence)
         return True
 
     def _add_put(self, event: LogEvent, evidence: Evidence) -> None:
-        tool = find_tool(evidence.manager)
-        application = evidence.applications.get(tool, "")
-        is_anonymous = not application and (tool in _TOOLS_OF_MANY or not evidence.manager)
-        name = tool if tool == _TERRAFORM else evidence.manager
-        writer = _Writer(name, application, find_namespace(event.key) if is_anonymous else b"")
+        application = evidence.application
+        if application is None:
+            is_anonymous = find_tool(evidence.manager) in _TOOLS_OF_MANY
+            writer = _Writer(evidence.manager, namespace=find_namespace(event.key) if is_anonymous else b"")
+        else:  # kubectl writes an ApplySet's parent under another name than its objects
+            writer = _Writer("" if application[0] == APPLY_SET else evidence.manager, application)
         change = self._streaks.add(writer, event, evidence.manager)
         change.api_times.add(max(event.time, evidence.time))
-        if not evidence.manager:
-            change.applications.update(evidence.applications.items())
+        if change.manager == _APPLY_SET_MANAGER:
+            change.manager = evidence.manager
         if application:
-            change.applications.add((tool, application))
-            self._application_writes[tool, application].append(_ApplicationWrite(event.entry, event.time, change))
+            change.applications.add(application)
+            self._application_writes[application].append(_ApplicationWrite(event.entry, event.time, change))
 
-    def _find_pruner(self, event: LogEvent, applications: Iterable[tuple[str, str]]) -> Change | None:
-        """Return the change that has written the deleted object's application at that time."""
+    def _join_sync(self, event: LogEvent, applications: Iterable[Application]) -> Change | None:
+        """Add a deletion to the change that has written the object's application at that time, and return that change.
+
+        Argo CD prunes before it applies, so that change may begin later.
+        """
         neighbours = []
         for application in applications:
             writes = self._application_writes.get(application, [])
             place = bisect.bisect(writes, event.entry, key=lambda write: write.entry)
             neighbours += writes[max(0, place - 1) : place + 1]
         nearest = min(neighbours, key=lambda write: abs(write.time - event.time), default=None)
-        return nearest.change if nearest and abs(nearest.time - event.time) <= PAUSE_SECONDS else None
+        if nearest is None or abs(nearest.time - event.time) > PAUSE_SECONDS:
+            return None
+        nearest.change.writes.append(event)
+        return nearest.change

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Any, NamedTuple
 
+from runbook.revert.changes.values import select_content
 from runbook.revert.merge.field_sets import Member, list_members
 from runbook.snapshots.etcd_files.format.protobuf import fields
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
@@ -55,6 +56,8 @@ class Metadata(NamedTuple):
     is_terminating: bool = False
     replicas: object = None
     """What the subresource `scale` writes. It is read only if the object has such a manager."""
+    content: object = None
+    """What a custom resource has besides its status and its metadata."""
 
 
 def parse_metadata(value: bytes) -> Metadata | None:
@@ -116,6 +119,7 @@ def _parse_json(body: Json) -> Metadata:
         int(metadata.get("generation") or 0),
         bool(metadata.get("deletionTimestamp")),
         field_at(body, tuple(name.removeprefix("f:") for name in min(scaled_fields))) if scaled_fields else None,
+        select_content(body) if "." in str(body.get("apiVersion")) else None,
     )
 
 

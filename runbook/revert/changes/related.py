@@ -92,10 +92,9 @@ class Relations:
         for other in self._traits.values():
             if not _are_near(own.times, other.times, NEAR_SECONDS) or _are_separate_deployments(own, other):
                 continue
-            if not other.tool:
-                if other.namespaces & {b"", *own.namespaces}:
-                    yield other.change, f"its writer is unknown, and it was made at about the time of change {number}"
-            elif other.tool == own.tool and (own.tool != KUBECTL or _may_be_one_kubectl(own, other)):
+            if not other.tool and _is_in_reach(own, other):
+                yield other.change, f"its writer is unknown, and it was made at about the time of change {number}"
+            elif other.tool and other.tool == own.tool and _may_be_one_command(own, other):
                 yield other.change, f"it was made by the same tool as change {number}, at about the same time"
 
     def _list_waves(self, own: _Traits, members: Collection[Change]) -> Iterator[tuple[Change, str]]:
@@ -143,8 +142,16 @@ def _are_separate_deployments(own: _Traits, other: _Traits) -> bool:
     return bool(applications and others) and applications.isdisjoint(others)
 
 
-def _may_be_one_kubectl(own: _Traits, other: _Traits) -> bool:
-    if own.namespaces & other.namespaces:
+def _is_in_reach(own: _Traits, other: _Traits) -> bool:
+    """Return True if the other change shares a namespace with this one, or has an object without a namespace."""
+    return not other.namespaces.isdisjoint({b"", *own.namespaces})
+
+
+def _may_be_one_command(own: _Traits, other: _Traits) -> bool:
+    """Judge two changes of the same tool that are near in time."""
+    if own.tool == HELM:  # a hook, or the namespace of `--create-namespace`, has no mark of its release
+        return bool(own.change.applications and other.change.applications) or _is_in_reach(own, other)
+    if own.tool != KUBECTL or own.namespaces & other.namespaces:
         return True
     is_same_manager = own.change.manager == other.change.manager
     return is_same_manager and _are_near(sorted(own.change.api_times), sorted(other.change.api_times), KUBECTL_SECONDS)

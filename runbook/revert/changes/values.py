@@ -47,6 +47,11 @@ def read_object(read_value: ReadValue, entry: int, key: bytes) -> Json | None:
     return None
 
 
+def select_content(body: Json) -> Json:
+    """Return an object without its type, its metadata and its status."""
+    return {name: value for name, value in body.items() if name not in ("apiVersion", "kind", "metadata", "status")}
+
+
 def list_values(tree: object, place: Place = ()) -> Iterator[tuple[Place, object]]:
     """Yield each plain value in a tree, with its place."""
     if isinstance(tree, dict | list):

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.layout import Screen
-from runbook.base.text import clipped, columns, list_first_few, listed, plural, printable
-from runbook.revert.changes.change import CREATED, DELETED, UPDATED, WRITTEN, Change
+from runbook.base.text import columns, list_first_few, listed, plural, printable
+from runbook.revert.changes.change import CREATED, DELETED, RECREATED, UPDATED, WRITTEN, Change
 from runbook.revert.changes.grouping import group_changes
 from runbook.revert.changes.releases import parse_record
 from runbook.revert.changes.values import ReadKeys, open_values
@@ -20,7 +20,8 @@ from runbook.snapshots.members.recovery.moment import rfc3339
 
 _HEADING = ("TIME", "CHANGE", "BY", "WHERE", "WHAT")
 _MAX_NAMES = 4
-_MAX_CELL_LENGTH = 40
+_MAX_CELL_LENGTH, _MIN_CELL_LENGTH = 40, 12
+_MIN_EFFECTS_LENGTH = 28
 _SHORTER_MANAGERS = {"kubectl-client-side-apply": "kubectl-apply"}
 _SECONDS_PER_DAY = 86400
 
@@ -90,7 +91,7 @@ def format_revision(revision: int, *, is_exact: bool) -> str:
 def describe_author(change: Change) -> str:
     """Return who has made a change, with its release or application."""
     manager = _SHORTER_MANAGERS.get(change.manager, change.manager) or "unknown"
-    return clipped(printable(f"{manager} ({change.subject})" if change.subject else manager), _MAX_CELL_LENGTH)
+    return _cut(printable(f"{manager} ({change.subject})" if change.subject else manager), _MAX_CELL_LENGTH)
 
 
 def describe_change(change: Change) -> str:
@@ -103,26 +104,38 @@ def _format_table(changes: Sequence[Change], namespace: bytes, width: int) -> li
     today = time.time() // _SECONDS_PER_DAY
     is_all_today = all(change.began_at // _SECONDS_PER_DAY == today for change in changes)
     effects = [_list_shown_effects(change, namespace) for change in changes]
-    rows = [
-        (
-            _format_time(change.began_at, with_date=not is_all_today),
-            format_revision(change.number, is_exact=change.is_exact),
-            describe_author(change),
-            _describe_place(shown),
-            "",
-        )
-        for change, shown in zip(changes, effects, strict=True)
-    ]
-    heading, *beginnings = columns([_HEADING, *rows])
-    indent = heading.index(_HEADING[-1])
-    room = width - indent if width else None
+
+    def format_beginnings(cell_length: int) -> list[str]:
+        rows = [
+            (
+                _format_time(change.began_at, with_date=not is_all_today),
+                format_revision(change.number, is_exact=change.is_exact),
+                _cut(describe_author(change), cell_length),
+                _describe_place(shown, cell_length),
+                "",
+            )
+            for change, shown in zip(changes, effects, strict=True)
+        ]
+        return columns([_HEADING, *rows])
+
+    for cell_length in range(_MAX_CELL_LENGTH, _MIN_CELL_LENGTH - 1, -2):
+        heading, *beginnings = format_beginnings(cell_length)
+        indent = heading.index(_HEADING[-1])
+        if not width or width - indent >= _MIN_EFFECTS_LENGTH:
+            break
+    room = max(width - indent, len(_HEADING[-1])) if width else None
     return [
         heading,
         *(
-            beginning.ljust(indent) + _describe_effects(change, shown, room)
+            beginning.ljust(indent) + _cut(_describe_effects(change, shown, room), room)
             for beginning, change, shown in zip(beginnings, changes, effects, strict=True)
         ),
     ]
+
+
+def _cut(text: str, length: int | None) -> str:
+    """Cut a text inside a word, because a name is one long word."""
+    return text if length is None or len(text) <= length else f"{text[: length - 1]}…"
 
 
 def _format_time(seconds: int, *, with_date: bool) -> str:
@@ -137,23 +150,23 @@ def _list_shown_effects(change: Change, namespace: bytes) -> dict[bytes, str]:
     return {key: effect for key, effect in effects.items() if not parse_record(key)} or effects
 
 
-def _describe_place(keys: Iterable[bytes]) -> str:
+def _describe_place(keys: Iterable[bytes], length: int) -> str:
     namespaces = Counter(filter(None, map(namespace_of, keys)))
     if not namespaces:
         return "-"
     ((first, _),) = namespaces.most_common(1)
     others = f" +{len(namespaces) - 1}" if len(namespaces) > 1 else ""
-    return clipped(printable_key(first), _MAX_CELL_LENGTH) + others
+    return _cut(printable_key(first), length - len(others)) + others
 
 
 def _describe_effects(change: Change, effects: Mapping[bytes, str], room: int | None) -> str:
     """Count the objects by what has become of them, and name as many as there is room for."""
     first = change.writes[0]
     if first.end:
-        return f"all keys deleted from {printable_key(first.key)} up to {printable_key(first.end)}"
+        return _describe_range(first.key, first.end)
     summary = _count_effects(effects)
     keys = sorted(effects, key=lambda key: (effects[key] != DELETED, effects[key] == CREATED))
-    names = [_name_without_namespace(key) for key in keys[:_MAX_NAMES]]
+    names = [_name_briefly(key, with_group=room is None) for key in keys[:_MAX_NAMES]]
     for count in range(len(names), 1, -1):
         text = f"{summary}: {listed([*names[:count], '…'] if count < len(keys) else names)}"
         if room is None or len(text) <= room:
@@ -163,11 +176,20 @@ def _describe_effects(change: Change, effects: Mapping[bytes, str], room: int | 
 
 def _count_effects(effects: Mapping[bytes, str]) -> str:
     counts = Counter(effects.values())
-    return listed(f"{counts[effect]} {effect}" for effect in (UPDATED, WRITTEN, CREATED, DELETED) if counts[effect])
+    order = (UPDATED, WRITTEN, CREATED, RECREATED, DELETED)
+    return listed(f"{counts[effect]} {effect}" for effect in order if counts[effect])
 
 
-def _name_without_namespace(key: bytes) -> str:
+def _describe_range(start: bytes, end: bytes) -> str:
+    is_prefix = bool(start) and start[:-1] == end[:-1] and start[-1] + 1 == end[-1]
+    if is_prefix:
+        return f"all keys deleted that begin with {printable_key(start)}"
+    return f"all keys deleted from {printable_key(start)} up to {printable_key(end)}"
+
+
+def _name_briefly(key: bytes, *, with_group: bool) -> str:
     kind, _, name = parts_of(key)
+    kind = kind if with_group else kind.partition(".")[0]
     return printable_key(f"{kind}/{name}".encode() if kind else key)
 
 

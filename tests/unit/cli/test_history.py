@@ -173,6 +173,27 @@ def test_an_hour_with_ten_deployments_fits_on_one_screen(log: MadeLog, monkeypat
     golden("\n".join(lines))
 
 
+def test_long_names_are_cut_to_the_terminal(log: MadeLog, monkeypatch: pytest.MonkeyPatch) -> None:
+    long_name = "a-very-long-name-" * 3
+    log.write(f"monitoring.coreos.com/prometheusrules/{long_name}/{long_name}", f"kubectl-{long_name}")
+    log.write(f"configmaps/{long_name}/a", "argocd")
+    monkeypatch.setattr(Screen, "current", lambda: Screen(80, 24))
+    table = run_history().stdout.splitlines()[:3]
+    assert max(map(len, table)) == 80
+    golden("\n".join(table))
+
+
+def test_an_object_that_was_deleted_and_created_again_is_shown_as_that(log: MadeLog) -> None:
+    hook = {"annotations": {"helm.sh/hook": "pre-upgrade"}}
+    for version in (1, 2):
+        log.record("shop", version, "pending-upgrade")
+        if version == 2:
+            log.delete("jobs/shop/migrate")
+        log.write("jobs/shop/migrate", "helm", **hook)
+        log.record("shop", version, "deployed")
+    assert "1 recreated: jobs/migrate" in run_history().stdout
+
+
 @pytest.mark.parametrize("other", ["--to=5", "--through=5", "--run=prod"])
 def test_a_change_cannot_be_combined_with_another_selection(other: str) -> None:
     done = invoke("revert", "--plan", str(PLAN), "--change=7", other)

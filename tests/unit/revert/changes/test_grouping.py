@@ -88,9 +88,20 @@ def test_another_tools_write_of_the_same_object_does_not_split_a_change(log):
     assert list_changes(log) == [("Terraform", own), ("kubectl-edit", [edit])]
 
 
-def test_the_field_managers_of_terraform_are_one_writer(log):
-    own = [log.write(WEB, "HashiCorp"), log.write(PRICES, "Terraform")]
-    assert list_changes(log) == [("HashiCorp", own)]
+def test_the_random_field_managers_of_pulumi_are_one_writer_in_a_namespace(log):
+    own = [log.write(WEB, "pulumi-kubernetes-1a2b3c4d"), log.write(PRICES, "pulumi-kubernetes-5e6f7a8b")]
+    other = log.write("configmaps/bank/limits", "pulumi-kubernetes-9c0d1e2f")
+    assert list_changes(log) == [("pulumi-kubernetes", own), ("pulumi-kubernetes", [other])]
+
+
+def test_the_bootstrap_of_a_cluster_is_in_no_change(log):
+    log.write("prioritylevelconfigurations/system", "api-priority-and-fairness-config-producer-v1")
+    log.write("configmaps/kube-system/kube-proxy", "kubeadm")
+    log.write("serviceaccounts/kube-system/node-controller")
+    log.write("clusterroles/admin", "clusterrole-aggregation-controller")
+    log.wait(100)
+    upgraded = log.write("configmaps/kube-system/kube-proxy", "kubeadm")
+    assert list_changes(log) == [("kubeadm", [upgraded])]
 
 
 def test_a_writer_that_never_pauses_gets_one_change_for_each_period(log):

@@ -48,6 +48,7 @@ def keep_busy(log, seconds):
     for _ in range(seconds // 2):
         log.wait(2)
         tick = log.now
+        log.write(f"namespaces/preview-{tick}", "helm")
         upgrade(log, tick % 10**6, "bank", "bank")
         upgrade(log, tick % 10**6, "cache", "shop")
         log.write(f"configmaps/ads/c{tick}", ARGO, **of_argo("ads"))
@@ -129,6 +130,11 @@ def test_what_is_related_to_a_related_change_is_listed_too(log):
 def test_nothing_is_related_through_a_kept_change(log):
     first, second, third, _ = apply_in_four_namespaces(log)
     assert list_related(log, first, kept=[third]) == [second]
+
+
+def test_the_field_managers_of_terraform_are_one_tool(log):
+    first, second = log.write(WEB, "HashiCorp"), log.write("configmaps/bank/limits", "Terraform")
+    assert list_related(log, first) == [second]
 
 
 def sync_in_waves(log, seconds):
