@@ -9,7 +9,7 @@ from runbook.revert.changes.change import Change
 from runbook.revert.changes.grouping import group_changes
 from runbook.revert.changes.related import SYNC_SECONDS, RelatedChange, Relations
 from runbook.revert.changes.values import ReadKeys, ReadValue, open_values
-from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS, ChangeLog
+from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS, RELATED_SECONDS, ChangeLog
 from runbook.snapshots.members.recovery.history import DELETION_VERBS
 from runbook.snapshots.members.recovery.moment import rfc3339
 
@@ -32,7 +32,7 @@ class _Window:
         return is_too_short
 
     def _group(self, time: int) -> None:
-        self._since = time - SYNC_SECONDS - 2 * PAUSE_SECONDS  # so that a near change seldom needs a second reading
+        self._since = time - RELATED_SECONDS
         grouping = group_changes(self.log.events(), self._read_value, self._since)
         self.changes = grouping.changes
         self.by_number = {change.number: change for change in self.changes}
@@ -136,5 +136,5 @@ def _require_exact(changes: Sequence[Change]) -> None:
         reference="change-estimated",
         facts=_NOTHING_CHANGED,
         meaning="the log does not show whether some writes near this change have succeeded",
-        next=(RepeatCommand.changing({"--change": None, **moments}, note),),
+        next=(RepeatCommand.changing({"--change": None, "--keep": None, "--keep-new": None, **moments}, note),),
     )

@@ -84,7 +84,7 @@ class _Streaks:
     def add(self, writer: _Writer, event: LogEvent, manager: str = "") -> Change:
         """Add a write to the writer's latest change, or begin another. Return that change."""
         streak = self._streaks.get(writer)
-        if streak is None or event.time - streak.last_time > PAUSE_SECONDS:
+        if streak is None or abs(event.time - streak.last_time) > PAUSE_SECONDS:  # a clock can be set back
             streak = self._streaks[writer] = _Streak(event.time, event.time, self._begin(writer, manager))
         elif _has_lasted_too_long(streak, event) or _starts_over(streak, event):
             streak.change, streak.times = self._begin(writer, manager), {}

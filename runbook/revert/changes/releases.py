@@ -70,13 +70,13 @@ class _Operation:
         self.last_time = max(self.last_time, event.time)
 
     def has_paused(self, now: int) -> bool:
-        return now - self.last_time > PAUSE_SECONDS
+        return abs(now - self.last_time) > PAUSE_SECONDS
 
     def was_at_work(self, event: LogEvent, *, is_open: bool) -> bool:
         """Return True if a write lies within this run. An uninstall may begin by deleting an old hook."""
         first = self.change.writes[0]
         if event.entry < first.entry:
-            is_just_before = self.is_uninstall and first.time - event.time <= PAUSE_SECONDS
+            is_just_before = self.is_uninstall and abs(first.time - event.time) <= PAUSE_SECONDS
             return is_just_before and self._has_hook(event.key)
         return event.entry < self.last_entry or (is_open and not self.has_paused(event.time))
 

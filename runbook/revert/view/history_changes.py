@@ -183,7 +183,9 @@ def _count_effects(effects: Mapping[bytes, str]) -> str:
 def _describe_range(start: bytes, end: bytes) -> str:
     is_prefix = bool(start) and start[:-1] == end[:-1] and start[-1] + 1 == end[-1]
     if is_prefix:
-        return f"all keys deleted that begin with {printable_key(start)}"
+        return f"all keys below {printable_key(start)} deleted"
+    if start == end == b"\0":
+        return "all keys deleted"
     return f"all keys deleted from {printable_key(start)} up to {printable_key(end)}"
 
 

@@ -194,6 +194,14 @@ def test_an_object_that_was_deleted_and_created_again_is_shown_as_that(log: Made
     assert "1 recreated: jobs/migrate" in run_history().stdout
 
 
+@pytest.mark.parametrize(
+    ("start", "end"), [(b"/", b"0"), (b"\0", b"\0"), (b"/a", b"/c")], ids=["a prefix", "all keys", "another range"]
+)
+def test_a_deleted_range_is_described(log: MadeLog, start: bytes, end: bytes) -> None:
+    log.delete_range(start, end)
+    golden(run_history().stdout.splitlines()[1])
+
+
 @pytest.mark.parametrize("other", ["--to=5", "--through=5", "--run=prod"])
 def test_a_change_cannot_be_combined_with_another_selection(other: str) -> None:
     done = invoke("revert", "--plan", str(PLAN), "--change=7", other)

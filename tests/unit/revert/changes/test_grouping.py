@@ -68,6 +68,7 @@ def test_argo_cd_makes_one_change_for_each_application_across_namespaces(log):
     [
         pytest.param(15, WEB, 1, id="another object soon"),
         pytest.param(16, WEB, 2, id="another object after a pause"),
+        pytest.param(-300, WEB, 2, id="another object after the clock was set back"),
         pytest.param(2, PRICES, 1, id="the same object at once"),
         pytest.param(6, PRICES, 2, id="the same object some seconds later"),
     ],
