@@ -55,7 +55,6 @@ def refuses_strangers(address):
 
 
 @decoys.in_private
-@pytest.mark.costly
 def test_the_root_of_a_container_restores_and_touches_no_decoy():
     closed = Path("/var/closed")  # like a /root with the virtual environment in it
     closed.mkdir(0o700)

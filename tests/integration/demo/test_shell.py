@@ -24,7 +24,6 @@ runbook triage --local --output json | tail -n 1 >&3
 """
 
 
-@pytest.mark.costly
 def test_the_shell_has_a_cluster_and_guards_and_leaves_nothing(tmp_path, monkeypatch):
     monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "real-state"))
     typed = TYPED.format(answers=tmp_path / "answers")

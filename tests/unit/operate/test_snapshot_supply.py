@@ -366,7 +366,6 @@ def test_a_returning_host_gets_the_snapshot_of_the_run_and_not_a_newer_snapshot(
     assert left(responder) == []
 
 
-@pytest.mark.costly
 def test_a_host_that_is_back_waits_for_a_store_that_is_gone(responder: FakeDriver, shelf: FilledStore) -> None:
     put(shelf)
     responder.silent = {"m3"}

@@ -42,7 +42,6 @@ def test_the_best_copy_is_chosen_and_newer_ones_are_named(triage):
         assert not judgement.faults(), f"seed {seed}\n{judgement.scene}\n{text}"
 
 
-@pytest.mark.costly
 def test_less_evidence_never_gives_a_more_reassuring_answer(triage):
     for seed in seeds.random_for("named scenes").sample(range(300), 50):
         for scene, answer, faults in reassurance.judge_seed(triage, seed):
