@@ -17,7 +17,7 @@ from runbook.base import invocation, terminal
 from runbook.hosts import this_machine
 from runbook.snapshots.sources.opening import held_copy
 
-pytest_plugins = ["tests.support.targets", "tools.long.plugin", "tests.support.kubeconfigs"]
+pytest_plugins = ["tests.support.targets", "tests.support.costs", "tools.long.plugin", "tests.support.kubeconfigs"]
 pytest.register_assert_rewrite("tests.support")
 # These imports come after the line above, so that a failed assertion in a helper shows its values.
 from tests.support.driver.in_process import pretend_typed  # noqa: E402
@@ -55,10 +55,6 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if item.get_closest_marker("lab") and not item.get_closest_marker("timeout"):
             item.add_marker(pytest.mark.timeout(900))
-
-
-def pytest_collection_finish() -> None:
-    """Keep the garbage collector from scanning thousands of collected tests again and again."""
 
 
 @pytest.fixture(autouse=True)

@@ -5,13 +5,14 @@ set -u
 target=$1
 dir=$(mktemp -d) || exit
 trap 'wait; rm -rf "$dir"' EXIT
-trap 'exit 130' INT
+trap 'touch "$dir/interrupted"; exit 130' INT
 export RESULTS="${RESULTS:-$dir}"
 parts=
 
 part() {
   name=$1
   shift
+  [ ! -e "$dir/interrupted" ] || return
   began=$(date +%s)
   "$@" && touch "$dir/$name.passed"
   echo "make $target: $name took $(($(date +%s) - began)) s"
@@ -20,6 +21,13 @@ part() {
 # Each session of pytest has a directory of its own: pytest tidies up the usual one, also under another session.
 session() {
   pytest -q --target "$target" --basetemp "$dir/$name" --junitxml "$RESULTS/$target-$name.xml" "$@"
+}
+
+# Every worker collects all files that it is given. So one process finds the files with slow tests, and compiles them.
+slow_tests() {
+  pytest -qq --target "$target" -m "not lab" --collect-only --write-files="$dir/files" tests > "$dir/collection.log" ||
+    { cat "$dir/collection.log"; return 1; }
+  session -n 3 --dist worksteal --durations 25 -m "not lab" --only-files="$dir/files" tests
 }
 
 case $target in
@@ -38,13 +46,19 @@ case $target in
     part tutorial session -m demo tests/integration/demo/test_tutorial.py
     ;;
   test-more)
-    # Side by side these would starve each other, and hosts that answer late fail tests.
     parts="shellcheck real tutorial slow lab"
     export RUNBOOK_EXAMPLES="${RUNBOOK_EXAMPLES:-ci}"
-    part shellcheck make --no-print-directory shellcheck
-    part real make --no-print-directory test-real
-    part tutorial bash .ci/as-user make --no-print-directory test-tutorial
-    part slow session -n 3 --dist worksteal --durations 25 -m "not lab" tests
+    echo "make test-more: shellcheck, the real cluster and the tutorial run beside the slow tests, and report after them"
+    # The real cluster and the tutorial spend much of their time waiting.
+    {
+      part real make --no-print-directory test-real
+      part tutorial bash .ci/as-user make --no-print-directory test-tutorial
+      part shellcheck make --no-print-directory shellcheck
+    } > "$dir/beside.log" 2>&1 &
+    part slow slow_tests
+    wait
+    cat "$dir/beside.log"
+    # The labs run alone, because they keep both cores busy, and hosts that answer late fail tests.
     # By default, the files with one long story would start last, and leave a core idle.
     part lab session -n 3 --dist loadfile --no-loadscope-reorder --durations 10 -m lab tests
     ;;

@@ -74,6 +74,8 @@ def files_with(*markers: str) -> list[str]:
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--target", choices=(TEST, MORE, LONG, REAL, VM), help="only the tests of this Make target")
+    parser.addoption("--write-files", type=Path, metavar="LIST", help="list the files that have selected tests")
+    parser.addoption("--only-files", type=Path, metavar="LIST", help="collect only the files in such a list")
 
 
 def _is_lab_of_ci(config: pytest.Config) -> bool:
@@ -87,11 +89,18 @@ def _start_long_stories_first(items: list[pytest.Item]) -> None:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Spare each worker of the lab the collection of ten thousand other tests."""
+    """Spare each worker the collection of ten thousand tests that it will not run."""
     path = collection_path
+    if (listing := config.getoption("only_files")) and path.match("test_*.py"):
+        return None if str(path) in listing.read_text().splitlines() else True
     if _is_lab_of_ci(config) and path.match("test_*.py") and path.is_relative_to(_HOME):
         return None if _mentions(path, "in_ci") else True
     return None
+
+
+def pytest_collection_finish(session: pytest.Session) -> None:
+    if listing := session.config.getoption("write_files"):
+        listing.write_text("".join(f"{path}\n" for path in sorted({item.path for item in session.items})))
 
 
 @pytest.hookimpl(wrapper=True)

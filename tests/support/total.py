@@ -1,13 +1,15 @@
 """The sum of several sessions of pytest in one plain last line: N passed, N failed, N skipped.
 
 ``python -m tests.support.total DIRECTORY`` adds up all result files (``--junitxml``) there.
-It exits with 1 if a test failed, or if no test ran.
+Above that line, it lists the most expensive files. It exits with 1 if a test failed, or if no test ran.
 """
 
 import sys
 from collections import Counter
 from pathlib import Path
 from xml.etree import ElementTree
+
+from tests.support.costs import list_most_expensive, read_costs
 
 
 def count_results(directory: Path) -> Counter[str]:
@@ -29,8 +31,10 @@ def line(found: Counter[str]) -> str:
 
 
 def main() -> None:
-    """Print it."""
-    found = count_results(Path(sys.argv[1]))
+    """Print the table and the line."""
+    directory = Path(sys.argv[1])
+    found = count_results(directory)
+    print(*list_most_expensive(read_costs(directory)), sep="\n")
     print(line(found))
     sys.exit(bool(found["failed"] or found["errors"] or not found["passed"]))
 
