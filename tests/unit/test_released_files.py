@@ -22,6 +22,8 @@ import io
 import json
 import re
 import shutil
+import subprocess
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 import pyrage
@@ -34,6 +36,7 @@ from runbook.cli.main import cli
 from runbook.control_plane.facts import saved
 from runbook.drill.evidence import audit
 from runbook.engine.runs import journal
+from runbook.hosts.programs import kept_data
 from runbook.operate.adopt import host_copies, journal_choice
 from runbook.operate.registry import procedure_of_run
 from runbook.operate.replay import replay, replay_run
@@ -45,8 +48,10 @@ from runbook.plan import repairs
 from runbook.plan.file import load as planfile
 from runbook.plan.host_lock import parse_lock_line
 from runbook.plan.retention import RetentionCounts
+from runbook.plan.step import Result
 from runbook.revert.parcel import parcel
 from runbook.revert.saved.kept_copy import KeptCopy
+from runbook.revert.saved.revert_copy import WANTED
 from runbook.snapshots.stores import bundles, catalogue, fork_records
 from runbook.snapshots.stores.copying import boot_key, spare_keys
 from runbook.snapshots.stores.files import LocalStore
@@ -60,6 +65,7 @@ from tests.integration.compat.releases import (
     RELEASES,
     RESUMABLE,
     SECOND,
+    WITH_CHANGES,
     WITH_FACTS,
     WITH_IGNORED_CHECKS,
     WITH_KEPT_SNAPSHOTS,
@@ -76,6 +82,7 @@ each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
 each_resumable = pytest.mark.parametrize("release", RESUMABLE, ids=str)
 each_with_own_steps = pytest.mark.parametrize("release", WITH_OWN_STEPS, ids=str)
 each_with_reverts = pytest.mark.parametrize("release", WITH_REVERTS, ids=str)
+each_with_changes = pytest.mark.parametrize("release", WITH_CHANGES, ids=str)
 each_with_facts = pytest.mark.parametrize("release", WITH_FACTS, ids=str)
 # Each of these lists has pairs of a release and the name of a stored run.
 RESTORES = [(release, name) for release in RELEASES for name in ("refused", "killed", "closed")]
@@ -86,7 +93,9 @@ INCIDENTS = [
 OTHER_RUNS += INCIDENTS
 OTHER_RUNS += [(release, "own-steps") for release in WITH_OWN_STEPS]
 OTHER_RUNS += [(release, name) for release in WITH_REVERTS for name in ("object-revert", "edits")]
+OTHER_RUNS += [(release, name) for release in WITH_CHANGES for name in ("change-revert", "kept-data")]
 KILLED_REVERTS = [(release, "killed-revert") for release in WITH_REVERTS]
+KILLED_REVERTS += [(release, "killed-change-revert") for release in WITH_CHANGES]
 PAUSED = [(release, "paused") for release in WITH_OWN_STEPS]
 KEPT_SNAPSHOTS = [(release, "kept-snapshot") for release in WITH_KEPT_SNAPSHOTS]
 # The keys of a status whose values must be what the release itself printed.
@@ -329,11 +338,56 @@ def test_the_saved_copy_of_an_unfinished_revert_has_its_objects(release, laptop)
     """tests/integration/compat/test_killed_reverts.py resumes such a run on the lab."""
     secret = bring_kept_copies(release, laptop, "killed-revert")["deleted"]
     (copy,) = KeptCopy.list_reverts("kubernetes")
-    packed = copy.read(secret.encode())
+    packed = copy.open_revert(secret.encode()).parcel
     assert [item.id.name for item in parcel.read_items(packed)] == ["stock"]
     assert b'"name":"prices"' in gzip.decompress(packed)
     run = laptop.run(release, "killed-revert")
     assert laptop.document("status")["next"][0] == f"runbook resume {run.id}"
+
+
+@each_with_changes
+def test_the_saved_copy_of_a_change_has_its_earlier_state_and_the_new_helm_revision(release, laptop):
+    secret = bring_kept_copies(release, laptop, "killed-change-revert")["deleted"]
+    (copy,) = KeptCopy.list_reverts("kubernetes")
+    saved_copy = copy.open_revert(secret.encode())
+    assert b"/registry/configmaps/default/prices" in saved_copy.states[WANTED].objects
+    assert [item.id.name for item in parcel.read_items(saved_copy.parcel)] == ["sh.helm.release.v1.shop.v3"]
+    run = laptop.run(release, "killed-change-revert")
+    assert laptop.document("status")["next"][0] == f"runbook resume {run.id}"
+
+
+@each_with_changes
+def test_the_plan_of_a_change_keeps_its_selection(release, laptop):
+    path = laptop.run(release, "change-revert").path / "plan.yaml"
+    (written,) = yaml.safe_load(path.read_text())["spec"]["repair"]
+    (entry,) = planfile.load(path, repairs=True).repair
+    assert entry.revisions == written["revisions"]
+    assert list(entry.changes) == written["changes"]
+    assert list(entry.unattributed) == written["unattributed"]
+
+
+@each_with_changes
+def test_a_plan_keeps_the_store_for_its_fork(release, laptop):
+    path = laptop.run(release, "kept-data").path / "plan.yaml"
+    written = yaml.safe_load(path.read_text())["spec"]["snapshot"]["forkStore"]
+    assert planfile.load(path).as_restore.own_store.url == written["url"]
+    (record,) = (release.stored / "kept-data").glob("*.fork.json")
+    assert len(fork_records.parse_record(record.read_bytes())) == 1
+
+
+@each_with_changes
+def test_kept_data_is_named_by_its_journal_and_found_by_its_marker(release, laptop):
+    run = laptop.run(release, "kept-data")
+    (in_journal,) = replay_run(run).kept
+    assert in_journal.reason == "unaccepted"
+
+    data_dir = release.stored / "kept-data/host/etcd"
+    (node,) = planfile.load(run.path / "plan.yaml").nodes
+    node = replace(node, paths=replace(node.paths, data_dir=str(data_dir), workspace=str(laptop.home)))
+    answer = subprocess.check_output(kept_data.question(node).argv, text=True)
+    (on_host,) = kept_data.parse_answer(Result(0, answer))
+    assert on_host.run == run.id
+    assert on_host.path == in_journal.path.replace("/var/lib/etcd", str(data_dir))
 
 
 @each_with_reverts

@@ -18,12 +18,14 @@ from runbook.lab import Lab
 from runbook.lab.guest import kernel
 from runbook.snapshots.stores.copying import boot_key
 from tests.integration.compat import fact_keys, options
+from tests.integration.compat.helm_upgrade import make_a_bad_upgrade
 from tests.integration.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop, make_a_bad_sync
 from tests.integration.compat.own_steps import with_pause_at
 from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import (
     FIRST,
     RELEASES,
+    WITH_CHANGES,
     WITH_FACTS,
     WITH_IGNORED_CHECKS,
     WITH_KEPT_SNAPSHOTS,
@@ -39,6 +41,7 @@ from tools import event_reference
 HOME = Path("/srv/incident")
 SNAPSHOT = "/var/tmp/snapshot.db"
 """On the host, so that the killed run can be resumed on any lab."""
+KILLED_REVERTS = {"object-revert": "killed-revert", "change-revert": "killed-change-revert"}
 
 
 def become_a_laptop():
@@ -226,13 +229,13 @@ def hold(release, at, out):
     shutil.copy(at.age_key, out / "hold")
 
 
-def object_revert(release, at, out):
+def killed_and_closed_revert(release, at, out, command, name):
     """A revert that is killed before its objects are on the host, with its saved copy; and the same run, closed."""
     plan = at.home / "revert.yaml"
-    at.released(release, *make_a_bad_sync(at), "-o", plan)
+    at.released(release, *command, "-o", plan)
     hide_installation(release, plan)
     at.killed(release, ("run", plan, "--yes"), {"event": "step", "step": "LockHosts", "to": "DONE"})
-    kept = out / "killed-revert"
+    kept = out / KILLED_REVERTS[name]
     keep_run(release, at, out, kept.name, "engine.key")
     for directory in ("deleted", "undeleted"):
         shutil.copytree(at.home / "state" / directory, kept / "state" / directory)
@@ -240,7 +243,28 @@ def object_revert(release, at, out):
     (kept / "keys.json").write_text(json.dumps(keys, indent=1) + "\n")
     at.released(release, "resume")
     at.released(release, "finish", "--yes")
-    keep_run(release, at, out, "object-revert")
+    keep_run(release, at, out, name)
+
+
+def object_revert(release, at, out):
+    killed_and_closed_revert(release, at, out, make_a_bad_sync(at), "object-revert")
+
+
+def change_revert(release, at, out):
+    """Its plan has `changes` and `unattributed`, and it adds a revision to a Helm release."""
+    killed_and_closed_revert(release, at, out, make_a_bad_upgrade(at), "change-revert")
+
+
+def kept_data(release, at, out):
+    """A restore with `forkStore` whose old data `finish` has kept. Of that data, only the marker is stored here."""
+    at.released(release, "snapshot", "save", at.write_backup())
+    at.write_plan(snapshot={"from": f"file://{at.snapshot}", "forkStore": {"url": f"file://{at.home}/store"}})
+    at.keep_old_data(release)
+    keep_run(release, at, out, "kept-data", "engine.key")
+    (record,) = (at.home / "store").glob("*.fork.json")
+    shutil.copy(record, out / "kept-data")
+    (directory,) = Path(f"/proc/{at.lab.host_pid('m1')}/root/var/lib/etcd").glob(".*-*")
+    shutil.copytree(directory, out / "kept-data/host/etcd" / directory.name, ignore=shutil.ignore_patterns("member"))
 
 
 def edits_and_forks(release, at, out):
@@ -306,6 +330,10 @@ def main(version):
             kept_snapshot(release, at, out)
     if release in WITH_REVERTS:
         for part in (object_revert, edits_and_forks):
+            with on_a_lab(release, HOME / part.__name__, nodes=1) as at:
+                part(release, at, out)
+    if release in WITH_CHANGES:
+        for part in (change_revert, kept_data):
             with on_a_lab(release, HOME / part.__name__, nodes=1) as at:
                 part(release, at, out)
     shutil.rmtree(release.stored, ignore_errors=True)

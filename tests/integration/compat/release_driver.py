@@ -10,6 +10,7 @@ import pyrage
 import yaml
 
 from tests.lab.faults.kit import Row
+from tests.lab.stories.cluster import write_note
 
 KILLED = """
 import importlib, json, os, signal, sys
@@ -84,3 +85,10 @@ class ReleaseDriver(Row):
         self.released(release, "run", self.plan, "--yes", "--pause-at", "before-outage", code=4)
         source.unlink()
         self.released(release, "rollback")
+
+    def keep_old_data(self, release):
+        """Let a release restore, and write a note during the run's pause, so that `finish` keeps the old data."""
+        self.released(release, "run", self.plan, "--yes", "--pause-at", "before-outage", code=4)
+        write_note(self, "written during the pause")
+        self.released(release, "resume")
+        self.released(release, "finish", "--yes")

@@ -98,7 +98,10 @@ NINTH = Release("0.9.0", "3f7d208f959c40fa57b52f58792c915fdbe3007c", "requiremen
 TENTH = Release(
     "0.10.0", "d412bcc96d19f1e07f5b234d4f2ca7000bb919a1", "requirements.txt", "runbook.runs.journal", "==3.15.*"
 )
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH)
+ELEVENTH = Release(
+    "0.11.0", "5ebc76393f06f301d37a81a7644d9c812e123afa", "requirements.txt", "runbook.engine.runs.journal", "==3.15.*"
+)
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH, ELEVENTH)
 RESUMABLE = RELEASES[1:]
 """The releases whose unfinished runs today's program continues. They also sign, follow and drill."""
 WITH_REPAIRS = RELEASES[2:]
@@ -117,6 +120,8 @@ WITH_KEPT_SNAPSHOTS = RELEASES[7:]
 """The releases whose rollback keeps the only copy of the snapshot on a host."""
 WITH_REVERTS = RELEASES[9:]
 """The releases that revert objects, edit restored objects, and record their forks."""
+WITH_CHANGES = RELEASES[10:]
+"""The releases that revert a change by its number, take `forkStore`, and remove kept data from any machine."""
 LAST = RELEASES[-1]
 ANNOUNCED_OPTION_BREAKS: set[str] = set()
 """What today's command line has changed since LAST on purpose. The changelog has an upgrade step for each."""

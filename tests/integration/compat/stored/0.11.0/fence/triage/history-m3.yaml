@@ -1,0 +1,49 @@
+# yaml-language-server: $schema=file:///opt/runbook/lib/python3.15/site-packages/runbook/schemas/repair.schema.json
+# Repairs etcd. Written by `runbook triage` 0.11.0, 2027-01-09 18:48 UTC, because the cluster on m3 has a quorum, so
+#   this stops m1, m2, and copies its data there.
+apiVersion: runbook/v1
+kind: EtcdRepair
+metadata:
+  name: kubernetes
+spec:
+  repair:
+    - fence: m1
+    - fence: m2
+    - add: m1
+      discardWrites: true
+    - add: m2
+      discardWrites: true
+  nodes:
+    - name: m3
+      host: 10.0.1.12
+      peerURLs: ["https://10.0.1.12:2380"]
+      clientURLs: ["https://10.0.1.12:2379"]
+    - name: m1
+      host: 10.0.1.10
+      peerURLs: ["https://10.0.1.10:2380"]
+      clientURLs: ["https://10.0.1.10:2379"]
+    - name: m2
+      host: 10.0.1.11
+      peerURLs: ["https://10.0.1.11:2380"]
+      clientURLs: ["https://10.0.1.11:2379"]
+  ssh:
+    user: root
+    port: 22
+    identityFile: /run/runbook-lab/released-0-11-0/id_ed25519
+    knownHostsFile: /run/runbook-lab/released-0-11-0/known_hosts
+    jump: ""
+    sudo: auto  # auto: only if the user is not root
+    connectTimeout: 10s
+  tools:
+    etcdctl: etcdctl
+    etcdutl: etcdutl
+    upload: ""  # directory on your machine with etcdctl, etcdutl or crictl, if needed
+  paths:
+    manifests: /etc/kubernetes/manifests
+    dataDir: /var/lib/etcd
+    walDir: ""
+    etcdCA: /etc/kubernetes/pki/etcd/ca.crt
+    etcdCert: /etc/kubernetes/pki/etcd/server.crt
+    etcdKey: /etc/kubernetes/pki/etcd/server.key
+    kubeconfig: /etc/kubernetes/admin.conf
+    workspace: /var/lib/etcd-runbook

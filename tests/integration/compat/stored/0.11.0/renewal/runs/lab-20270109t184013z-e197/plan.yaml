@@ -1,0 +1,25 @@
+apiVersion: runbook/v1
+kind: EtcdRepair
+metadata:
+  name: lab
+spec:
+  nodes:
+  - host: 10.0.1.10
+    name: m1
+    peerURLs:
+    - https://10.0.1.10:2380
+  - host: 10.0.1.11
+    name: m2
+    peerURLs:
+    - https://10.0.1.11:2380
+  - host: 10.0.1.12
+    name: m3
+    peerURLs:
+    - https://10.0.1.12:2380
+  repair:
+  - renewCertificates: m1
+  - renewCertificates: m2
+  ssh:
+    connectTimeout: 5s
+    identityFile: /run/runbook-lab/released-0-11-0/id_ed25519
+    knownHostsFile: /run/runbook-lab/released-0-11-0/known_hosts
