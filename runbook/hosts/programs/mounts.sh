@@ -93,7 +93,8 @@ unmounted_around() {
     unmounted_above "$directory" follow
     printf '%s\n' "$mounts" | while IFS=$tab read -r point file source options; do
       case ${point%/} in
-        "$directory"/* | "$real"/*) name_if_unmounted "$(readlink -m -- "$point")" "$file" "$options" ;;
+        "$directory"/* | "$real"/*) # readlink would hang on a dead mount
+          is_mounted "${point%/}" "$options" || name_if_unmounted "$(readlink -m -- "$point")" "$file" "$options" ;;
       esac
     done
   done

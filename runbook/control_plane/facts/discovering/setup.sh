@@ -3,6 +3,7 @@
 # Arguments: signs, joined by |; the default manifests directory; the kubelet's staticPodPath, if known; then FILE=PATH
 # for each known volume of a stray manifest. Read-only.
 : from find_manifest.sh "${manifest_name-}" find_manifest
+: from find_places.sh find_places
 : from k3s_server.sh of_rke2
 : from kubeconfig.sh in_kubeadms_layout
 : from kubelet_settings.sh config_text kubelet_config kubelet_flag read_process read_unit
@@ -80,8 +81,10 @@ if [ ! -e "$dir/$manifest_name" ] && [ ! -e "$dir/.$manifest_name.fenced" ]; the
   for service in etcd k3s rke2-server; do
     say service "$service $(timeout 3 systemctl is-active "$service" 2>&1 | head -n 1)"
   done
-  for f in /etc/kubernetes/etcd.yaml /etc/kubernetes/*/etcd.yaml /tmp/etcd.yaml /tmp/*/etcd.yaml /root/etcd.yaml \
-    /root/*/etcd.yaml "$(only_etcd_manifest /etc/kubernetes)"; do
+  {
+    for top in /etc/kubernetes/ /tmp/ /root/; do find_places "${top%/}" "$top*"; done | sed -n 's|^/.*|&/etcd.yaml|p'
+    printf '%s\n' "$(only_etcd_manifest /etc/kubernetes)"
+  } | while IFS= read -r f; do
     [ -f "$f" ] && [ ! -L "$f" ] || continue
     # only a file that nobody but root can write
     case $(stat -c '%u %A' -- "$f") in "0 -"????[!w]??[!w]*) ;; *) continue ;; esac

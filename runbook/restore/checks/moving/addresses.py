@@ -173,7 +173,12 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
                 yield self.blocks(target.name, saw, do)
             else:
                 yield self.warns(target.name, saw, "keep the copy away from the original's workers and volumes")
-        if unedited := [path for path in use.naming_files.out.splitlines() if path not in manifests]:
+        lines = use.naming_files.out.splitlines()
+        if silent := [line.removeprefix("slow ") for line in lines if line.startswith("slow ")]:
+            saw = f"the search for kubeconfigs with {old_address} got no answer from {listed(silent)}"
+            do = f"replace {old_address} with {new_address} in any kubeconfig in {listed(silent)}"
+            yield self.warns(target.name, saw, do, ADVICE_FOR_LATER)
+        if unedited := [path for path in lines if path.startswith("/") and path not in manifests]:
             saw = f"the run does not edit these files, which contain {old_address}: {listed(unedited)}"
             do = f"replace the old address with {new_address} in {listed(unedited)}, on each host that has these files"
             yield self.warns(target.name, saw, do, ADVICE_FOR_LATER)

@@ -4,9 +4,10 @@ import contextlib
 import functools
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from pathlib import PurePosixPath
 
 from runbook.base.background import await_result, run_in_thread
-from runbook.base.text import listed
+from runbook.base.text import list_first_few, listed
 from runbook.control_plane.checks.facts.cluster import STATUS, member_statuses
 from runbook.control_plane.checks.facts.host import CONFIG, member_configs
 from runbook.control_plane.checks.surveyed import ExaminingCheck
@@ -55,7 +56,7 @@ class CopySearch:
     has_quorum: bool = False
     failure: str = ""
     unfinished: Sequence[str] = ()
-    """The hosts on which some place was not searched to its end."""
+    """The places that were not searched to their end, each with its host."""
 
 
 class NewerDisk(ContentCheck, ExaminingCheck[CopySearch], id="NewerDisk"):
@@ -140,8 +141,8 @@ class NewerDisk(ContentCheck, ExaminingCheck[CopySearch], id="NewerDisk"):
                 saw = f"{_describe_better_copy(found, content)}; {found.copy.withheld or 'it could not be read'}"
                 yield self.warns("", saw, "if you trust that copy and need its writes, name it with --snapshot")
         elif search.unfinished:
-            saw = f"the search on {listed(search.unfinished)} did not finish, so a newer copy may be there"
-            yield self.warns("", saw, "`runbook triage` names the places that could not be searched")
+            saw = f"the search did not finish in {list_first_few(search.unfinished)}, so a newer copy may be there"
+            yield self.warns("", saw, "if etcd's data was copied there, fix the hung mount or slow disk first")
         else:
             yield self.ok("", "no readable copy on the hosts continues the backup with later changes to objects")
 
@@ -177,8 +178,21 @@ def search_hosts(
     all_disks = (*disks, *(directory.disk for directory in set_aside))
     failures = [f"{disk.name}: {disk.read_error}" for disk in all_disks if disk.is_host_silent]
     failures += [f"{host.name}: the search for data directories failed" for host in searched if not host.data.finished]
-    unfinished = [host.name for host in searched if not (host.files.is_complete and host.data.is_complete)]
+    unfinished = []
+    for target, host in zip(members, searched, strict=True):
+        if needed := [path for path in host.data.slow_places if _is_beside_data(path, target.node.paths.data_dir)]:
+            failures.append(f"{host.name}: no answer from {listed(needed)}, perhaps because a mount hangs")
+        unfinished += [f"{path} on {host.name}" for path in sorted({*host.files.slow_places, *host.data.slow_places})]
+        if not host.files.finished:
+            unfinished.append(f"the places for backups on {host.name}")
     return CopySearch(found, failure="; ".join(dict.fromkeys(failures)), unfinished=unfinished)
+
+
+def _is_beside_data(place: str, data_dir: str) -> bool:
+    """Return True for the data directory, its parent and its siblings. People and runs set data aside there."""
+    path = PurePosixPath(place)
+    data = PurePosixPath(data_dir)
+    return data.parent in (path, path.parent) or path.is_relative_to(data)
 
 
 def _continues_backup(serving: Collection[Node], backup: Content, answers: Answers) -> bool:

@@ -35,7 +35,8 @@ SEARCH_SCRIPT = Script(
     "copies.SEARCH", HIDDEN_DIRECTORIES + mounts.FUNCTIONS + writers.FUNCTIONS + load(__file__, "search")
 )
 _LINE = re.compile(r"(?P<what>[a-z]+) (?:(?P<at>\d{1,10})(?:\.\d+)? )?(?:(?P<size>\d{1,18}) )?(?P<path>/.*)", re.ASCII)
-_TIMEOUT = 20.0
+_TIMEOUT = 60.0
+"""Each place that does not answer takes five seconds of it."""
 
 
 def search_command(
@@ -93,6 +94,11 @@ class Listing:
         """True if every place was searched to its end."""
         return self.finished and not self.hits_of_kind("slow")
 
+    @property
+    def slow_places(self) -> list[str]:
+        """The places that did not answer, or that were not searched to their end."""
+        return sorted({hit.path for hit in self.hits_of_kind("slow")})
+
     def hits_of_kind(self, *kinds: str) -> list[Hit]:
         """Return the lines that begin with one of these words."""
         return [hit for hit in self.hits if hit.kind in kinds]
@@ -131,8 +137,7 @@ class Listing:
         if links := [f"host://{host}{path}" for path in self.broken_links]:
             yield f"these symbolic links are broken; if backups belong there, mount their disk: {list_first_few(links)}"
         if not self.is_complete:
-            slow = [hit.path for hit in self.hits_of_kind("slow")]
-            where = f" in {list_first_few(slow)}" if slow else ""
+            where = f" in {list_first_few(self.slow_places)}" if self.slow_places else ""
             yield f"the search on {host} did not finish{where}, perhaps because a mount hangs: {advice}"
         if deep := [hit.path for hit in self.hits_of_kind("deep")]:
             yield (

@@ -11,6 +11,7 @@
 #   more COUNT PATH                            a folder with so many further files
 # Lines of copies may have the mark of writers.sh. mounts.sh adds the disks that are not mounted.
 # shellcheck disable=SC2016 # awk expands its own $
+: from find_places.sh find_places
 : from mounts.sh unmounted_around
 : from must.sh must
 : from name_hidden_directories.sh "${discarded_ending-}" "${old_ending-}"
@@ -29,20 +30,19 @@ data=${data_dir%/} unprintable='*[[:cntrl:]]*'
 line_feed='
 '
 
-# Argument: patterns. Prints the directories and links that they match.
+# Argument: patterns, one in a line. Prints the directories and links that they match, and the `slow` lines.
 matching() (
-  patterns=$1
+  set -f
   IFS=$line_feed
-  for place in $patterns; do
-    case $place in *[[:cntrl:]]*) continue ;; esac
-    if [ -d "$place" ] || [ -L "$place" ]; then printf '%s\n' "$place"; fi
-  done
+  # shellcheck disable=SC2086 # one pattern in each line
+  find_places $1 | must awk '!seen[$0]++'
 )
 
 # Arguments: a place, and those of find. find ends with 1 for a loop of links, or for a file that has just gone.
 search() {
   searched=$1
   shift
+  case $searched in 'slow '*) printf '%s\n' "$searched"; return ;; esac
   timeout "$((5 * ${RUNBOOK_TIME_SCALE:-1}))" find "$@" 2> /dev/null
   if [ $? -gt 1 ]; then printf '\nslow %s\n' "$searched"; else printf 'place %s\n' "$searched"; fi
 }
@@ -50,15 +50,12 @@ search() {
 files() {
   too_deep='' level=0
   while [ $((level += 1)) -le "$depth" ]; do too_deep="$too_deep/*"; done
-  { [ ! -d "$data" ] || printf '%s\n' "$data"; matching "$for_backups"; } | must awk '!seen[$0]++' | while IFS= read -r top; do
-    case $line_feed$workspaces$line_feed in *"$line_feed$top$line_feed"*) continue ;; esac
-    for link in "$top" "$top"/*; do
-      case $link in *[[:cntrl:]]*) continue ;; esac
-      if [ -L "$link" ] && [ -d "$link" ] && [ -z "$(ls -A "$link/" 2> /dev/null)" ]; then printf 'broken %s\n' "$link"; fi
-    done
+  printf '%s\n' "$backup_places" | while IFS= read -r top; do
+    case $line_feed$workspaces$line_feed$line_feed in *"$line_feed$top$line_feed"*) continue ;; esac
     search "$top" -L "$top" -maxdepth "$depth" \
       \( -name member -o -name '.?*' -o -path "$unprintable" -o -path '*/snap/db' -o -name '*.snap.db' \) -prune \
-      -o -type l -printf 'broken %p\n' -o -type d -path "$top$too_deep" -printf 'deep %p\n' \
+      -o \( -type l -o -xtype l -type d ! -path "$top/*/*" -empty \) -printf 'broken %p\n' \
+      -o -type d -path "$top$too_deep" -printf 'deep %p\n' \
       -o -type f ! -name '*.log' ! -name '*.json' ! -name '*.wal' ! -name '0000*.snap' -printf 'file %T@ %s %p\n'
   done
   matching "$for_work" | while IFS= read -r top; do
@@ -85,13 +82,15 @@ fairly_limited() {
 }
 
 backups() {
+  backup_places=$(matching "$data$line_feed$for_backups")
   found=$(files | fairly_limited) && printf '%s\n' "$found" | mark_exposed "$data" "$etcd_user" || return
   set --
   while IFS= read -r place; do
-    case $place in '' | *\**) ;; *) set -- "$@" "$place" ;; esac
+    case $line_feed$backup_places$line_feed in *"${line_feed}slow $place$line_feed"*) continue ;; esac
+    case $place in '' | 'slow '* | "$data" | *\**) ;; *) set -- "$@" "$place" ;; esac
   done << PLACES
 $for_backups
-$(matching "$for_backups")
+$backup_places
 PLACES
   unmounted_around "$@"
 }
@@ -114,14 +113,14 @@ of_runs() {
 
 # A directory has the mark of writers.sh if its database or a file of its log does.
 set_aside() {
-  {
+  matching "$(
     for parent in "$data" "${data%/*}"; do
-      printf '%s\n' "$parent"/.*"$old_ending"/member "$parent"/.*"$discarded_ending"/member
+      printf '%s\n' "$parent/.*$old_ending/member" "$parent/.*$discarded_ending/member"
     done
-    printf '%s\n' "$data"* "${data%/*}"/*etcd*
-    matching "$for_backups$line_feed$for_work"
-  } | must awk '!seen[$0]++' | while IFS= read -r top; do
-    [ ! -d "$top" ] || search "$top" "$top/" -xdev -maxdepth "$depth" \( -name '.?*' -o -path "$unprintable" \) -prune \
+    printf '%s\n' "$data*" "${data%/*}/*etcd*" "$for_backups" "$for_work"
+  )" | while IFS= read -r top; do
+    case $top in /*) [ -d "$top" ] || continue ;; esac
+    search "$top" "$top/" -xdev -maxdepth "$depth" \( -name '.?*' -o -path "$unprintable" \) -prune \
       -o -path '*/snap/db' -type f -print
   done | while IFS= read -r line; do
     case $line in

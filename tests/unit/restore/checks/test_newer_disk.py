@@ -92,6 +92,7 @@ def test_the_hosts_are_searched_if_older_data_has_served_until_it_passed_the_bac
     [
         pytest.param(fixed_answer("place /var/backups\n"), Severity.OK, id="a complete search"),
         pytest.param(fixed_answer("slow /var/backups\n"), Severity.WARNS, id="a place that took too long"),
+        pytest.param(fixed_answer("slow /var/lib/etcd.bak\n"), Severity.BLOCKS, id="a sibling of the data directory"),
     ],
 )
 def test_a_search_that_did_not_finish_is_no_proof(tmp_path, answer, severity):

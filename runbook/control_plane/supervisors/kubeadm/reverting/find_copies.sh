@@ -3,6 +3,7 @@
 # Arguments: the manifests directory, then the workspaces of runs. Read-only. Prints the host's time, and then for each
 # file that may be a former manifest: a time at which its content was current, when it was put there, and its path.
 # A static pod runs as root, so only files count that nobody else can have written.
+: from find_places.sh find_places
 
 export LC_ALL=C
 live=$1
@@ -20,9 +21,10 @@ files() { # PLACE DEPTH
 }
 date +%s
 {
-  for place in "$top" "$top"?* /root /home/* /tmp /var/tmp /opt/backup* /var/backups /backup /srv/backup; do
-    files "$place" 4
-  done
+  find_places "$top" "$top?*" /root '/home/*' /tmp /var/tmp '/opt/backup*' /var/backups /backup /srv/backup |
+    while IFS= read -r place; do
+      case $place in /*) files "$place" 4 ;; esac
+    done
   for workspace; do
     for place in "$workspace"/*/manifests; do files "$place" 1; done
   done

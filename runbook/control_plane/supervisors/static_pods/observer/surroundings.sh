@@ -7,17 +7,24 @@
 #   backup DIRECTORY             the manifests that `kubeadm upgrade` has saved, oldest first
 #   left DIRECTORY               the new manifests of its last run, if that has changed only etcd
 : from find_manifest.sh "${manifest_name-}" find_manifest
+: from find_places.sh find_places
 
 directory=$1
 shift
+name_lookalikes() {
+  for file; do
+    case $file in "$directory/$name"* | *.sw?) continue ;; esac
+    [ ! -f "$file" ] || find "$file" -uid 0 -printf "lookalike $name %p\n"
+  done
+}
+elsewhere=$(find_places /root '/root/*' /tmp '/tmp/*')
 for name; do
   find_manifest "$directory" "$name.yaml" ""
   stat -L -c "changed $name %Z" -- "$directory/$manifest_name" 2> /dev/null
-  for file in "$directory/.$name".y*ml* "$directory/.$manifest_name.removed" \
-    "$directory"/*/"$name".y*ml* "${directory%/*}/$name".y*ml* \
-    "${directory%/*}"/*/"$name".y*ml* /root/"$name".y*ml* /root/*/"$name".y*ml* /tmp/"$name".y*ml* /tmp/*/"$name".y*ml*; do
-    case $file in "$directory/$name"* | *.sw?) continue ;; esac
-    [ ! -f "$file" ] || find "$file" -uid 0 -printf "lookalike $name %p\n"
+  name_lookalikes "$directory/.$name".y*ml* "$directory/.$manifest_name.removed" "$directory"/*/"$name".y*ml* \
+    "${directory%/*}/$name".y*ml* "${directory%/*}"/*/"$name".y*ml*
+  printf '%s\n' "$elsewhere" | while IFS= read -r place; do
+    case $place in /*) name_lookalikes "$place/$name".y*ml* ;; esac
   done
 done
 for process in /proc/[0-9]*; do
