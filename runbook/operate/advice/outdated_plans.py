@@ -85,8 +85,9 @@ def list_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, str
 
 def _list_backup_tasks(backup: TeamPlan) -> Iterator[dict[str, str]]:
     when = f"once {backup.file.name} is up to date there, and SSH knows the keys of its hosts"
-    save = format_command(t"runbook snapshot save {backup.file}")
-    yield _task("take-snapshot", "take a snapshot, to see that the backups work", save, _BACKUP_MACHINE, when)
+    save = format_command(t"runbook snapshot save {backup.file.name}")
+    why = "take a snapshot, to see that the backups work; type this in that plan's directory"
+    yield _task("take-snapshot", why, save, _BACKUP_MACHINE, when)
     if "follow" in backup.values["spec"]:
         service = f"runbook-follow-{backup.values['metadata']['name']}.service"
         why = "restart log shipping; if it is no service, type `runbook snapshot follow` again instead"

@@ -22,10 +22,15 @@ def is_empty(host: HostFacts) -> bool:
 
 @contextlib.contextmanager
 def leading_to_fresh_hosts(hosts: Sequence[HostFacts], make_step: Callable[[], NextStep]) -> Iterator[None]:
-    """If the block misses etcd's manifest because all hosts that answer are empty, raise a refusal that says so."""
+    """Lead to new machines if the block is refused because no host answers, or because all that answer are empty."""
     try:
         yield
     except Refused as error:
+        if error.reference == "no-host-answers":
+            steps = (*error.next, make_step())
+            raise Refused(
+                error.message, reference=error.reference, facts=error.facts, meaning=error.meaning, next=steps
+            ) from error
         answering = [host for host in hosts if not host.why_silent]
         if error.reference != "no-etcd-manifest" or not all(map(is_empty, answering)):
             raise

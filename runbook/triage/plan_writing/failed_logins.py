@@ -19,8 +19,6 @@ from runbook.plan.trouble import (
 )
 from runbook.triage.plan_writing.output_file import NO_PLAN
 
-NEW_MACHINES = "`runbook init --fresh-hosts` restores on new machines"
-
 
 def lacks_users_keys(host: HostFacts) -> bool:
     """Return True if the login has failed with root's ~/.ssh, which sudo has put in the place of the user's."""
@@ -69,7 +67,7 @@ def no_host_read_error(hosts: Sequence[HostFacts]) -> Refused:
             message,
             reference="no-host-answers",
             facts=NO_PLAN,
-            meaning=f"at least one control plane must answer; if all disks are gone for good, {NEW_MACHINES}",
+            meaning="try to reach a control plane first, because its disk may have newer data than any backup",
             next=tuple(ssh_command(host.node, "true") for host in hosts[:1]),
         )
     meaning = "this says nothing about etcd or its data"

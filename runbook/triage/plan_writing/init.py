@@ -322,7 +322,7 @@ def _choose_collectors(request: InitRequest, argument: RequestedSnapshot) -> Ite
 
 def draft_hosts(request: InitRequest, hosts: Sequence[HostFacts], snapshot: SnapshotCandidate) -> Draft:
     """Return a draft that is good for looking at the hosts, and for repairs. Raises Refused and HostLocked."""
-    with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request, hosts)), _keeping_origin(request):
+    with leading_to_fresh_hosts(hosts, partial(_step_to_fresh_hosts, request, hosts)):
         draft = make_draft(hosts, snapshot, _resolve_silent_hosts(hosts), upload=request.tools)
     _name_and_keep_origin(draft, request)
     if not planfile.has_valid_hosts(plan_writer.render_hosts(draft, ())):
@@ -384,12 +384,16 @@ def _step_to_fresh_hosts(request: InitRequest, hosts: Sequence[HostFacts]) -> Ne
     snapshot = source if is_usable else "SNAPSHOT"
     answering = tuple(word for word, host in zip(request.hosts, hosts, strict=False) if not host.why_silent)
     out = request.out if request.is_restore_by_init and request.out else "new-machines.yaml"
-    notes = [] if is_usable else ["SNAPSHOT is a file on this machine or in a store, with the keys beside it"]
+    notes = (
+        [] if answering else ["if all disks are gone for good: plans a restore on new machines, which --host must name"]
+    )
+    if not is_usable:
+        notes.append("SNAPSHOT is a file on this machine or in a store, with the keys beside it")
     if request.origin:
         notes.append(_describe_origin_on_fresh_hosts(request, request.origin))
         if _takes_origins_backups(request, request.origin):
             snapshot = str(request.origin.plan.file)
-    fresh = replace(request, hosts=answering, snapshot=snapshot, start_kubelet=False)
+    fresh = replace(request, hosts=answering or request.hosts, snapshot=snapshot, start_kubelet=False)
     return init_command(fresh, Path(out), "; ".join(notes), fresh_hosts=True)
 
 
@@ -418,20 +422,6 @@ def _describe_origin_on_fresh_hosts(request: InitRequest, origin: Origin) -> str
     if _takes_origins_backups(request, origin):
         return f"with --snapshot {file}, the new plan keeps your custom steps, checks and webhooks"
     return f"the new plan lacks the custom steps, checks and webhooks of {file}: copy them into it before the run"
-
-
-@contextlib.contextmanager
-def _keeping_origin(request: InitRequest) -> Iterator[None]:
-    """If the block is refused because no host answers, add what becomes of the team's plan on new machines.
-
-    That refusal already mentions new machines.
-    """
-    try:
-        yield
-    except Refused as error:
-        if request.origin and error.reference == "no-host-answers":
-            error.meaning += f"; {_describe_origin_on_fresh_hosts(request, request.origin)}"
-        raise
 
 
 def _warn_of_snapshot(draft: Draft, snapshot: SnapshotCandidate, hosts: Sequence[HostFacts]) -> None:

@@ -36,7 +36,6 @@ from runbook.triage.plan_writing.draft import (
     describe_missing_manifests,
     etcd_file,
 )
-from runbook.triage.plan_writing.failed_logins import NEW_MACHINES
 from runbook.triage.plan_writing.output_file import NO_PLAN, NOTHING_DONE
 from runbook.triage.plan_writing.repeating import repeat_with_hosts
 
@@ -330,7 +329,8 @@ def _raise_for_missing_etcd(answering: Sequence[HostFacts], without_member: Sequ
         f"no etcd.yaml: {'; '.join(instead)}",
         reference="no-etcd-manifest",
         facts=NO_PLAN,
-        meaning=f"runbook reads a member's settings from etcd.yaml; if no disk has etcd's data, {NEW_MACHINES}",
+        meaning="runbook reads a member's settings from etcd.yaml; if no disk has etcd's data, "
+        "`runbook init --fresh-hosts` restores on new machines",
         next=(Prose("move the manifests back to the kubelet's directory, or name the control planes with --host"),),
     )
 

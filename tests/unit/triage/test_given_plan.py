@@ -327,7 +327,10 @@ def test_silent_hosts_lead_to_new_machines_with_the_teams_plan(team):
     with pytest.raises(Refused) as refusal:
         draft_hosts(request, ask_hosts(replace(request, snapshot=""))[0], SnapshotCandidate())
     assert refusal.value.reference == "no-host-answers"
-    assert "git/team.yaml" in refusal.value.meaning
+    command = refusal.value.next[-1]
+    assert command.startswith("runbook init --fresh-hosts")
+    assert "--host" in command
+    assert "git/team.yaml" in command
 
 
 def test_work_by_hand_has_the_teams_commands_unchanged(team):

@@ -50,6 +50,7 @@ def test_after_a_restore_on_new_machines_both_plans_get_the_new_hosts_and_keep_a
     before = planfile.load_backup(Path("backup.yaml"))[0]
     tasks = complete(plan_for_new_machines())
     assert [task["id"] for task in tasks] == ["update-plan", "update-plan", "take-snapshot", "restart-log-shipping"]
+    assert tasks[2]["command"] == "runbook snapshot save backup.yaml"  # the backup machine has other directories
     type_updates(tasks)
     assert read_hosts("backup.yaml") == ["cp4.internal", "cp5.internal", "cp6.internal"]
     assert read_hosts("restore.yaml") == read_hosts("backup.yaml")

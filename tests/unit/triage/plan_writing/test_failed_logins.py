@@ -37,11 +37,10 @@ def first(node, answer):
         (DEAD, "no-host-answers"),
     ],
 )
-def test_new_machines_are_mentioned_only_if_all_are_silent(result, reference):
+def test_no_host_answers_only_if_all_are_silent(result, reference):
     seen = [first(Node(name, name, (), ()), one) for name, one in (("a", DEAD), ("b", result))]
     error = failed_logins.no_host_read_error(seen)
     assert error.reference == reference
-    assert ("--fresh-hosts" in str(error)) == ("no host answered" in str(error)) == (result is DEAD)
 
 
 @pytest.mark.parametrize(
