@@ -34,6 +34,7 @@ from runbook.snapshots.sources.copies.timing import Timing
 from runbook.triage import best_copy, depth, etcd_hashes, given_snapshot, membership, unexamined, unnamed_hosts
 from runbook.triage.choices import assume_history_is_right
 from runbook.triage.decision import decide
+from runbook.triage.deleted_ranges import with_key_counts
 from runbook.triage.former_data import find_former_directories
 from runbook.triage.last_history import with_last_history
 from runbook.triage.plan_writing.draft import Draft
@@ -217,6 +218,7 @@ def _with_other_data(cluster: ClusterFacts, visit: DiskVisit, disks: Sequence[Ho
     nodes = visit.nodes
     if any(deletion.revision <= cluster.compacted for deletion in cluster.deletions):
         cluster = replace(cluster, saved_since=kept_history.find_first_revision(nodes, disks, cluster.logged))
+    cluster = with_key_counts(cluster, hosts, nodes)
     visit.tell("backups, and data that was set aside")
     cluster = _with_copies(cluster, visit, disks)
     if cluster.deletions and cluster.snapshot.store:
@@ -237,8 +239,11 @@ def _with_copies(cluster: ClusterFacts, visit: DiskVisit, disks: Sequence[HostDi
     first = decide(_make_situation(cluster, visit))[0].id
     if best_copy.may_need_other_copies(cluster) or first is Cure.SURVIVOR:
         return search.with_copies(cluster, disks, visit.prefix, visit.since, deep=visit.deep)
+    needs_a_backup = bool(cluster.deleted_range and cluster.deleted_range.revision <= cluster.compacted)
     if cluster.snapshot.unread and (cluster.deletions or not cluster.serves_its_data):
         cluster = replace(cluster, snapshot=search.find_best_backup(cluster, disks, on_hosts=False))
+    elif needs_a_backup and not cluster.snapshot.url:
+        cluster = replace(cluster, snapshot=search.find_best_backup(cluster, disks, on_hosts=True))
     # The next compaction would end an undelete, so a deletion does not wait for this.
     is_asked = visit.deep or (search.given.url and not is_undo_window_closing(cluster))
     may_have_gone_back = cluster.has_quorum and not visit.monitor and not is_undo_window_closing(cluster)

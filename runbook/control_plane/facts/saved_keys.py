@@ -65,7 +65,9 @@ FORMS: Forms = {
     ),
     etcd.StartRefusal: Form("cause line may_be_outdated"),
     etcd.Advice: Form("id says remedy command does"),
-    etcd.NamespaceDeletion: Form("namespace revision time later key in_wide_range"),
+    etcd.NamespaceDeletion: Form(
+        "namespace revision time later key in_wide_range", when_set="range_start range_end key_count"
+    ),
     etcd.MemberListEntry: Form("id name peer_urls learner"),
     etcd.CompetingHistory: Form(
         "hosts read_from unread revision last_write age_seconds newest_object only different log_lacks_writes "

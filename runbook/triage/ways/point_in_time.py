@@ -17,7 +17,7 @@ class PointInTime(RestoreRule):
 
     id = Cure.POINT
     title = "restore a point in time"
-    open_if = "a namespace or the ConfigMap `kubeadm-config` was deleted in the last two hours (`--since`)"
+    open_if = "a namespace, the ConfigMap `kubeadm-config` or all keys were deleted in the last two hours (`--since`)"
     lost = "all later changes"
 
     def judge_source(self, situation: Situation) -> Way:
@@ -46,7 +46,8 @@ class PointInTime(RestoreRule):
         why_not = _why_not(cluster, source)
         rank = Rank.OFFER if why_not else Rank.BEST_RESTORE  # without a quorum, one restore cures both faults
         way = self.offer_restore(cluster, rank, why, source, loses, losses_after(deletion.revision - 1), why_not)
-        remark = why if gone else f"this restore undoes the deletion of {listed(deletion.target for deletion in burst)}"
+        undone = listed("those keys" if deletion.in_wide_range else deletion.target for deletion in burst)
+        remark = why if gone else f"this restore undoes the deletion of {undone}"
         if cluster.other_source and base == cluster.other_source.url:
             origin = f"; the source is {cluster.other_source.what.removesuffix(',')}"
             return replace(way, why=way.why + origin, remark=remark + origin)

@@ -60,6 +60,9 @@ def _rank(situation: Situation) -> tuple[Rank, str]:
     why_not = "it is the last resort"
     if unread := [member for member in cluster.members if member.data is MemberDataState.UNKNOWN]:
         why_not = f"the data of {list_names(unread)} was not verified, and may be newer than any snapshot"
+    deleted = cluster.deleted_range
+    if deleted and cluster.serves_its_data and 0 < (cluster.snapshot.revision or 0) < deleted.revision:
+        return Rank.RESTORE, "it is the last resort"
     if (cluster.is_viable and not cluster.needs_restore) or (unread and not (is_newer and cluster.survivor)):
         return (Rank.BEST_OFFER if is_newer else Rank.OFFER), why_not
     if is_salvage_the_only_option(situation):

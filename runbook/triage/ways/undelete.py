@@ -29,7 +29,7 @@ class UndeleteObjects(WayRule):
         if cluster.alarms or not cluster.serves_its_data or not _find_working_host(situation):
             return self.rule_out(f"{why}, but this option needs an API server that accepts writes")
         if any(deletion.in_wide_range for deletion in burst):
-            return self.rule_out(f"{why} with a whole range of etcd's keys, so any other object may be gone too")
+            return self.rule_out(f"{why}, so objects of any kind and namespace may be gone")
         if len(burst) > MAX_REPAIRS:
             return self.rule_out(f"{why}, but one `runbook undelete` takes at most {MAX_REPAIRS}")
         if burst[-1].target in gone:

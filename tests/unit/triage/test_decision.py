@@ -10,7 +10,7 @@ import pytest
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.control_plane.facts.cause import Cure
-from runbook.control_plane.facts.copies.deletions import find_deletions
+from runbook.control_plane.facts.copies.deletions import describe_deletions, find_deletions
 from runbook.control_plane.facts.copies.member_data import judge_disks
 from runbook.control_plane.facts.records.etcd import MemberDataState, NamespaceDeletion
 from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
@@ -385,6 +385,22 @@ def test_kubeadms_config_map_counts_with_those_that_went_just_before_it() -> Non
     assert [deletion.target for deletion in find_deletions([whole], 0)[1]] == [f"/registry/{maps}/kubeadm-config"]
     assert not find_deletions(log, 0)[1][0].in_wide_range
     assert find_deletions([*log[:2], whole], 0)[1][0].in_wide_range
+
+
+@pytest.mark.parametrize(
+    ("start", "end", "said"),
+    [
+        pytest.param(b"/", b"0", "all keys below / at", id="a prefix"),
+        pytest.param(b"\0", b"\0", "all keys at", id="the empty prefix"),
+        pytest.param(b"/registry/a", b"/registry/z", "all keys from /registry/a up to /registry/z", id="two keys"),
+    ],
+)
+def test_a_wide_range_is_one_deletion_even_if_it_is_repeated(start, end, said) -> None:
+    whole = LogEvent(5, True, 9, "delete-range", start, end, 0)
+    keys = build_events("9 delete configmaps/kube-system/kubeadm-config", "9 delete namespaces/shop")
+    (deletion,) = find_deletions([whole, *keys, whole._replace(revision=9)], 0)[1]
+    assert deletion.revision == 5
+    assert said in describe_deletions([deletion])
 
 
 def test_a_failed_read_condemns_no_member_that_serves(tmp_path: Path) -> None:

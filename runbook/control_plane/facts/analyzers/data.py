@@ -13,6 +13,7 @@ from runbook.control_plane.facts.cause import Cause, Cure, Problem, ProblemSever
 from runbook.control_plane.facts.causes import data as causes
 from runbook.control_plane.facts.causes.data import BACKUP_FAILED, BACKUP_OLD, REPLACE_MEMBER_REMEDY
 from runbook.control_plane.facts.causes.services import DATA_DIRECTORY_CHANGED
+from runbook.control_plane.facts.copies.deletions import describe_deletions
 from runbook.control_plane.facts.members import EtcdProcess, process_of
 from runbook.control_plane.facts.records import Facts, NotChecked
 from runbook.control_plane.facts.records.etcd import COPIED, EMPTIED, FORKED, ClusterFacts, MemberDataState, MemberFacts
@@ -179,10 +180,16 @@ def _explain_empty_start(cluster: ClusterFacts) -> str:
 def needed_objects(facts: Facts) -> Iterator[Problem]:
     """Yield the deletions that are faults."""
     for deletion in facts.etcd.deletions if facts.etcd else ():
-        if deletion.is_fault:
-            what = "the ConfigMap kubeadm-config" if deletion.key else f"the namespace {deletion.namespace}"
-            when = deletion.time or f"revision {deletion.revision}"
-            yield causes.NEEDED_OBJECT_DELETED.report("", f"{what} was deleted at about {when}")
+        if deletion.in_wide_range:
+            yield causes.NEEDED_OBJECT_DELETED.report(
+                "",
+                describe_deletions([deletion]),
+                remedy="restore the cluster to the moment before that request",
+                cured_by=(Cure.POINT, Cure.SNAPSHOT),
+                explains=causes.EFFECTS_OF_DELETED_RANGE,
+            )
+        elif deletion.is_fault:
+            yield causes.NEEDED_OBJECT_DELETED.report("", describe_deletions([deletion]))
 
 
 def _is_left_over(cluster: ClusterFacts, idle_seconds: float) -> bool:

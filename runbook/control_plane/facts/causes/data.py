@@ -16,6 +16,11 @@ DIFFERS_FROM_PEERS = "differs-from-peers"
 REPLACE_MEMBER_REMEDY = "replace that member while the others serve"
 NEW_DATA_CURES = (Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT)
 _WITHOUT_OBJECTS = (*EFFECTS_WITHOUT_ETCD, "admin-forbidden", "node-missing")
+EFFECTS_OF_DELETED_RANGE = (
+    *("admin-forbidden", "request-fails", "admission-fails", "webhook-fails", "leases-stale", "kubelet-unreachable"),
+    *("node-missing", "node-not-ready", "nodes-not-ready", "workers-not-ready", "network-plugin-not-ready"),
+)
+"""What fails without the roles, Nodes, pods and settings of a cluster, although all services run."""
 BACKUP_OLD = Cause(
     id="backup-old",
     layer=Layer.ETCD,

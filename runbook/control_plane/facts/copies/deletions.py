@@ -8,7 +8,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import NamedTuple
 
-from runbook.base.text import listed
+from runbook.base.text import listed, plural, printable
 from runbook.control_plane.facts.records.etcd import ClusterFacts, NamespaceDeletion
 from runbook.control_plane.facts.records.gaps import NotChecked
 from runbook.hosts.programs.identity import KUBEADM_CONFIG
@@ -29,6 +29,8 @@ _KUBE_SYSTEM_CONFIGMAP = re.compile(re.escape(_KUBEADM_CONFIG_KEY.rpartition(b"/
 _PUT_PREFIXES = (NAMESPACES.decode(), _KUBEADM_CONFIG_KEY.decode())
 _DELETE_PREFIXES = (NAMESPACES.decode(), f"{_KUBEADM_CONFIG_KEY.decode().rpartition('/')[0]}/")
 """How the keys begin whose puts and deletes :func:`find_deletions` looks at."""
+_ALL_LATER_KEYS = b"\0"
+"""As the end of a range in a request to etcd."""
 
 
 class _DeletionStart(NamedTuple):
@@ -44,7 +46,7 @@ def find_deletions(changes: Iterable[LogEvent], since: float) -> tuple[int, tupl
     """Return the log's first revision, and the deletions after ``since``, oldest first.
 
     These are the newest deletion of each namespace, and that of kubeadm's ConfigMap with those just before it. An
-    object that exists again does not count.
+    object that exists again does not count. A wide range with that ConfigMap is one deletion, whatever else it has.
     """
     first_revision = 0
     first_time = 0
@@ -58,12 +60,15 @@ def find_deletions(changes: Iterable[LogEvent], since: float) -> tuple[int, tupl
         is_delete = event.verb in DELETION_VERBS
         if not is_delete and not event.key.startswith(CONSTANTLY_WRITTEN_KEYS):
             writes += 1
+        config_start = starts.get(_KUBEADM_CONFIG_KEY)
+        if is_delete and config_start and _is_in_wide_range(event.key, config_start.event):
+            continue
         if namespace_match := _NAMESPACE.fullmatch(event.key):
             if not is_delete:
                 starts.pop(event.key, None)
             elif event.key not in starts:
                 starts[event.key] = _DeletionStart(event, writes, namespace_match[1].decode(), "")
-        key = _KUBEADM_CONFIG_KEY if event.key <= _KUBEADM_CONFIG_KEY < event.end else event.key
+        key = _KUBEADM_CONFIG_KEY if _is_in_range(_KUBEADM_CONFIG_KEY, event) else event.key
         if is_delete and _KUBE_SYSTEM_CONFIGMAP.fullmatch(key):
             if not burst_start or _is_wide_range(event) or event.time - burst_end_time > PAUSE_SECONDS:
                 burst_start = _DeletionStart(event, writes, "kube-system", key.decode())
@@ -73,13 +78,28 @@ def find_deletions(changes: Iterable[LogEvent], since: float) -> tuple[int, tupl
         elif key == _KUBEADM_CONFIG_KEY:
             starts.pop(key, None)
     recent = (
-        NamespaceDeletion(
-            namespace, event.revision, rfc3339(event.time), writes - writes_before, key, _is_wide_range(event)
+        _with_range(
+            NamespaceDeletion(namespace, event.revision, rfc3339(event.time), writes - writes_before, key), event
         )
         for event, writes_before, namespace, key in starts.values()
         if (event.time or first_time or since) >= since
     )
     return first_revision, tuple(sorted(recent, key=lambda deletion: deletion.revision))
+
+
+def _with_range(deletion: NamespaceDeletion, event: LogEvent) -> NamespaceDeletion:
+    if not _is_wide_range(event):
+        return deletion
+    end = "" if event.end == _ALL_LATER_KEYS else event.end.decode(errors="replace")
+    return replace(deletion, in_wide_range=True, range_start=event.key.decode(errors="replace"), range_end=end)
+
+
+def _is_in_range(key: bytes, event: LogEvent) -> bool:
+    return event.key <= key and (key < event.end or event.end == _ALL_LATER_KEYS)
+
+
+def _is_in_wide_range(key: bytes, event: LogEvent) -> bool:
+    return _is_wide_range(event) and _is_in_range(key, event)
 
 
 def _is_wide_range(event: LogEvent) -> bool:
@@ -103,6 +123,9 @@ def is_undo_window_closing(cluster: ClusterFacts) -> bool:
 
 def describe_deletions(burst: Sequence[NamespaceDeletion]) -> str:
     """Return a sentence that says what was deleted, and when."""
+    if burst[-1].in_wide_range:
+        earlier = f"{describe_deletions(burst[:-1])}, and " if burst[:-1] else ""
+        return earlier + _describe_range_deletion(burst[-1])
     namespaces = [deletion.namespace for deletion in burst if not deletion.key]
     shown = listed(namespaces[:5])
     if len(namespaces) > 5:
@@ -113,6 +136,21 @@ def describe_deletions(burst: Sequence[NamespaceDeletion]) -> str:
         what.append("the ConfigMap kubeadm-config")
     when = burst[0].time or f"revision {burst[0].revision}"
     return f"{' and '.join(what)} {'were' if len(burst) > 1 else 'was'} deleted at about {when}"
+
+
+def _describe_range_deletion(deletion: NamespaceDeletion) -> str:
+    start, end = deletion.range_start, deletion.range_end
+    if not start:  # facts that an older release has saved
+        keys = "a whole range of keys"
+    elif not end:
+        keys = "all keys" if start <= "/" else f"all keys from {start} on"
+    elif end[:-1] == start[:-1] and ord(end[-1]) == ord(start[-1]) + 1:
+        keys = f"all keys below {start}"
+    else:
+        keys = f"all keys from {start} up to {end}"
+    size = f" ({plural(deletion.key_count, 'key')})" if deletion.key_count else ""
+    when = deletion.time or f"revision {deletion.revision}"
+    return f"one request to etcd deleted {printable(keys)}{size} at about {when}"
 
 
 def _are_one_accident(earlier: NamespaceDeletion, later: NamespaceDeletion) -> bool:

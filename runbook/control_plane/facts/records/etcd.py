@@ -185,6 +185,11 @@ class NamespaceDeletion:
     """Set if not the namespace was deleted, but kubeadm's ConfigMap in it: the first key that went with it."""
     in_wide_range: bool = False
     """One request to etcd deleted it with keys of other kinds or namespaces."""
+    range_start: str = ""
+    range_end: str = ""
+    """The keys of such a request. The end is not included, and is "" if the range has all later keys."""
+    key_count: int = 0
+    """How many keys that request has deleted; 0 if unknown."""
 
     @property
     def is_fault(self) -> bool:
@@ -350,6 +355,11 @@ class ClusterFacts:
     """What could not be read of the source that the user has named."""
     forked: tuple[str, ...] | None = None
     """The members whose writes since a fork are the ``dispute``. None if the disks were not searched for forks."""
+
+    @property
+    def deleted_range(self) -> NamespaceDeletion | None:
+        """The request that has deleted a whole range of keys, so that only a restore brings the cluster back."""
+        return next((deletion for deletion in self.deletions if deletion.in_wide_range), None)
 
     @property
     def undo_snapshot(self) -> SnapshotCandidate:
