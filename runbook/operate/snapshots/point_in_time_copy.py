@@ -35,11 +35,7 @@ def keep_snapshot(plan: RestorePlan, stream: TextIO) -> None:
     report_json = json.dumps(asdict(plan.snapshot.recovery_report))  # the released form of this file has it as a string
     metadata = {"built": utc(datetime.now(UTC)), "source": plan.snapshot.source, "account": report_json}
     if shared_copy.keep_whole(cluster_key, _revision(plan), json.dumps(metadata).encode(), plan.snapshot.path):
-        message = (
-            "In case etcd compacts, "
-            f"revision {_revision(plan)} is kept encrypted in {shared_copy.copies_directory()} for a day"
-        )
-        waiting.say(stream, f"{message}. `runbook finish` of any run destroys it.")
+        waiting.say(stream, f"This moment is kept for a day, or until `finish`, in {shared_copy.copies_directory()}")
     else:
         message = f"warning: a copy of this point in time cannot be kept in {shared_copy.copies_directory()}"
         waiting.say(

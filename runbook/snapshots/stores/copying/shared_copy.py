@@ -78,25 +78,13 @@ class KeepingCommand:
                     spare_keys.add(directory, key, host_secrets)
 
     def notes(self) -> Iterator[str]:
-        """Yield what the screen must say about the copy."""
-        if self.used_directories:
-            note = (
-                f"An encrypted copy of the data is kept in {copies_directory()} for a day, "
-                "so that it does not have to be copied again."
-            )
-            note += " `runbook finish` removes it."
+        """Yield what a person must know about the copy. Losing its key matters only if no host has that data."""
+        if self.has_the_only_copy and self.used_directories:
             holders = set.intersection(*(set(spare_keys.holders(directory)) for directory in self.used_directories))
             local = {node.name for node in self.hosts.members if node.ssh.is_local} if self.hosts else set()
-            if holders - local:
-                yield note  # a host gives the key again, even after a reboot here
-            elif holders:
-                yield f"{note} A reboot of this machine destroys its key."
-            else:
-                yield note
-                yield (
-                    "warning: the key of this copy is only on this machine, "
-                    "so a logout or a reboot can make the copy unreadable"
-                )
+            if not holders - local:  # another host would give the key again
+                event = "a reboot" if holders else "a logout or a reboot"
+                yield f"warning: {event} of this machine can destroy the key of the kept copy"
         if self.failure:
             yield (
                 f"New data cannot be kept in {copies_directory()}, "
@@ -109,7 +97,7 @@ _KEEPING_COMMANDS: list[KeepingCommand] = []
 
 @contextlib.contextmanager
 def keeping(tell: Callable[[str], object], hosts: Plan | None = None) -> Iterator[KeepingCommand]:
-    """Keep what is fetched in this block. Outside of it, a copy is only read. At its end, ``tell`` names the copy."""
+    """Keep what is fetched in this block. Outside of it, a copy is only read. ``tell`` gets any warnings."""
     command = KeepingCommand()
     _KEEPING_COMMANDS.append(command)
     try:

@@ -63,7 +63,7 @@ def test_a_copy_continues_where_the_connection_was_lost(host):
 @pytest.mark.parametrize("host", ["all", "no-python"], indirect=True)
 def test_the_next_command_fetches_only_what_has_changed(host):
     fetch(host)
-    assert str(shared_copy.copies_directory()) in host.said[0]
+    assert not host.said
     assert fetch(host) < 30_000
     before = host.file.stat()
     with host.file.open("r+b") as file:

@@ -102,7 +102,7 @@ def test_three_commands_download_a_backup_once(bastion, ending):
     write(bastion.shelf.path, {f"etcd.{ending}": PACKERS.get(ending, bytes)(GOOD)})
     for _ in range(3):
         assert (bastion.command(), bastion.downloads) == (GOOD, 1)
-        assert bastion.said.count(str(shared_copy.copies_directory())) == 1
+        assert str(shared_copy.copies_directory()) not in bastion.said
         log_out()
 
 
