@@ -11,7 +11,14 @@ from pathlib import Path
 
 NO_ANSWER = 70
 """The exit code of a script in which a program has failed; see ``must.sh``."""
-FUNCTIONS = ("commit_file", "find_manifest", "find_places", "may_answer", "note_manifest_name", "name_hidden_directories")
+FUNCTIONS = (
+    "commit_file",
+    "find_manifest",
+    "find_places",
+    "may_answer",
+    "note_manifest_name",
+    "name_hidden_directories",
+)
 """Shell functions for every script, each in the file of its name."""
 _CALLS_MUST = re.compile(r"(?:^|[|(){;&!]|\b(?:if|then|else|do)) *(?:must|no_answer) ", re.MULTILINE)
 _HEADER_LINE = re.compile(r"#|: (from|for) ")

@@ -89,6 +89,8 @@ class ChosenEdits:
     """The member whose data showed what has happened since the snapshot; "" if none did."""
     failure: str = ""
     """Why the restored data could not be examined at all."""
+    idle: tuple[str, ...] = ()
+    """The CronJobs that are not due, and so can repeat no run, each as KIND/NAMESPACE/NAME."""
 
     @property
     def transaction_count(self) -> int:

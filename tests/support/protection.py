@@ -3,9 +3,10 @@
 import json
 import tempfile
 from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 
 from runbook.plan.edits import ChosenEdits
-from runbook.snapshots.comparison.protection.choice import choose_edits, list_candidates
+from runbook.snapshots.comparison.protection.choice import choose_edits, list_candidates, list_idle_cron_jobs
 from runbook.snapshots.comparison.protection.stored_objects import RestoredObjects
 from runbook.snapshots.comparison.protection.transactions import PackedEdits, pack_edits
 from runbook.snapshots.members.recovery.rebuild import open_database
@@ -21,6 +22,8 @@ CLAIM = "persistentvolumeclaims/shop/data"
 JOB = "jobs/shop/pay"
 POD = "pods/shop/pay-1"
 CRON_JOB = "cronjobs/shop/report"
+NOW = datetime(2026, 4, 9, 16, tzinfo=UTC)
+"""A Thursday."""
 
 
 def build_object(kind, name, uid, spec=None, status=None, **metadata):
@@ -102,8 +105,9 @@ def choose(restored, replaced, keys=(), prefix="/registry", earlier=None, change
         file.flush()
         objects = RestoredObjects(open_database(file), lambda: keys)
         later = None if replaced is None else store_objects(replaced, prefix)
-        planned, doubts = choose_edits(objects, list_candidates(objects), later, [old_data])
-    chosen = replace(ChosenEdits(), doubts=tuple(doubts), compared_with="" if replaced is None else "m1")
+        idle = list_idle_cron_jobs(objects, NOW)
+        planned, doubts = choose_edits(objects, list_candidates(objects), later, [old_data], idle)
+    chosen = replace(ChosenEdits(), doubts=tuple(doubts), compared_with="" if replaced is None else "m1", idle=idle)
     writes = [write for entry in planned for write in entry.writes]
     values = {write.key.decode().removeprefix(f"{prefix}/"): write.value for write in writes}
     return Choice(pack_edits(planned, chosen), values)

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
 from functools import partial
 from typing import IO
 
@@ -13,7 +14,7 @@ from runbook.plan.edits import ChosenEdits
 from runbook.plan.plan import Plan
 from runbook.plan.step import RunInputs, Target
 from runbook.plan.transport import Hosts
-from runbook.snapshots.comparison.protection.choice import choose_edits, list_candidates
+from runbook.snapshots.comparison.protection.choice import choose_edits, list_candidates, list_idle_cron_jobs
 from runbook.snapshots.comparison.protection.stored_objects import (
     NAMESPACES,
     EarlierData,
@@ -34,10 +35,12 @@ def choose_edits_for(snapshot: IO[bytes], plan: Plan, inputs: RunInputs, hosts: 
             restored = RestoredObjects(open_database(snapshot), partial(_read_keys, plan, inputs))
             candidates = list_candidates(restored)
             replaced, earlier = _read_evidence(restored, candidates, plan, inputs, hosts)
-            planned, doubts = choose_edits(restored, candidates, replaced.values if replaced else None, earlier)
+            idle = list_idle_cron_jobs(restored, datetime.now(UTC))
+            planned, doubts = choose_edits(restored, candidates, replaced.values if replaced else None, earlier, idle)
     except Refused as error:
         return PackedEdits(ChosenEdits(failure=error.message))
-    return pack_edits(planned, ChosenEdits(doubts=tuple(doubts), compared_with=replaced.member if replaced else ""))
+    compared_with = replaced.member if replaced else ""
+    return pack_edits(planned, ChosenEdits(doubts=tuple(doubts), compared_with=compared_with, idle=idle))
 
 
 def _read_keys(plan: Plan, inputs: RunInputs) -> Sequence[EncryptionKey]:

@@ -18,12 +18,14 @@ What Kubernetes does with each field, below its directory ``pkg``:
 import contextlib
 import functools
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 from typing import NamedTuple
 
 from runbook.base.errors import Refused
 from runbook.plan.edits import CRON_JOBS, JOBS, VOLUMES, Doubt, DoubtReason, Edit, EditReason
+from runbook.snapshots.comparison.protection.cron_schedule import is_idle
 from runbook.snapshots.comparison.protection.one_time_work import WORK_KINDS, has_made_progress, is_unfinished_work
 from runbook.snapshots.comparison.protection.owners import Owners, list_references
 from runbook.snapshots.comparison.protection.stored_objects import (
@@ -108,15 +110,27 @@ def _is_harmless(kind: str, plain: bytes) -> bool:
     return kind == JOBS and has_job_ended(plain)
 
 
+def list_idle_cron_jobs(restored: RestoredObjects, now: datetime) -> tuple[str, ...]:
+    """Return the CronJobs that cannot have run since the snapshot, each as KIND/NAMESPACE/NAME."""
+    idle = []
+    for stored in restored.list_kind(CRON_JOBS):
+        with contextlib.suppress(Refused):
+            if is_idle(decode(restored.decrypt(stored.key, stored.value)).body, now):
+                idle.append(_full_name(stored))
+    return tuple(idle)
+
+
 def choose_edits(
     restored: RestoredObjects,
     candidates: Sequence[StoredObject],
     replaced: Mapping[bytes, bytes] | None,
     earlier: Sequence[EarlierData] = (),
+    idle: Collection[str] = (),
 ) -> tuple[list[PlannedEdit], list[Doubt]]:
     """Return the edits, and the candidates whose fate is unknown.
 
     ``replaced`` has the candidates' stored values in the data that is replaced; it is None if that data is unknown.
+    The ``idle`` CronJobs are in no doubt.
     """
     chooser = _Chooser(restored, replaced, earlier)
     edit_by_kind = {VOLUMES: chooser.edit_volume, JOBS: chooser.edit_job, CRON_JOBS: chooser.edit_cron_job}
@@ -130,6 +144,8 @@ def choose_edits(
             for edit in edit_by_kind[stored.kind](stored):
                 planned.append(edit)
         except (_Unknown, Refused) as error:
+            if _full_name(stored) in idle:
+                continue
             reason = error.reason if isinstance(error, _Unknown) else DoubtReason.UNREADABLE
             doubtful[kind_of_place(stored.kind), reason].append(_short_name(stored))
 
@@ -142,6 +158,10 @@ def choose_edits(
 
 def _short_name(stored: StoredObject) -> str:
     return "/".join(filter(None, (stored.namespace, stored.name)))
+
+
+def _full_name(stored: StoredObject) -> str:
+    return f"{stored.kind}/{_short_name(stored)}"
 
 
 def _add_pods(planned: PlannedEdit, pod_writes: Sequence[Write]) -> PlannedEdit:

@@ -41,7 +41,7 @@ def apply_edits(
         VOLUMES_RETAINED.id: _count([edit.name for edit in written if edit.kind == VOLUMES]),
         VOLUMES_CHANGED.id: _find_remaining_volumes(changed_volumes, written, counted),
         VOLUMES_UNCHECKED.id: _count(doubtful_volumes, _count_unnamed(volume_doubts)),
-        JOBS_RUN_AGAIN.id: _find_remaining_jobs(changed_jobs, written, unwritten, counted, chosen.doubts),
+        JOBS_RUN_AGAIN.id: _find_remaining_jobs(changed_jobs, written, unwritten, counted, chosen),
     }
     kept = {hazard_id: objects for hazard_id, objects in hazards.items() if hazard_id not in corrected}
     return kept | {hazard_id: objects for hazard_id, objects in corrected.items() if objects.count}
@@ -62,16 +62,16 @@ def _find_remaining_jobs(
     written: Sequence[Edit],
     unwritten: Sequence[Edit],
     counted: Sequence[Edit],
-    doubts: Sequence[Doubt],
+    chosen: ChosenEdits,
 ) -> CountedObjects:
     """Return the Jobs, CronJobs and pods that may still run again. Those whose edit was not written come first.
 
     The comparison names only its first objects. The further ones include those of the ``counted`` edits, and those
     in doubt.
     """
-    job_doubts = [doubt for doubt in doubts if doubt.kind != VOLUMES]
+    job_doubts = [doubt for doubt in chosen.doubts if doubt.kind != VOLUMES]
     doubtful = [f"{doubt.kind}/{name}" for doubt in job_doubts for name in doubt.names]
-    protected = set(_name_jobs(written)).difference(doubtful)
+    protected = {*_name_jobs(written), *chosen.idle}.difference(doubtful, _name_jobs(unwritten))
     candidates = dict.fromkeys((*_name_jobs(unwritten), *compared.names, *doubtful))
     unnamed = compared.count - len({*compared.names, *doubtful, *_name_jobs(counted)})
     return _count([name for name in candidates if name not in protected], max(unnamed, _count_unnamed(job_doubts)))

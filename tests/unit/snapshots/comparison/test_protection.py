@@ -251,6 +251,29 @@ def test_a_cron_job_gets_the_latest_time_of_all_data(replaced, earlier):
     assert choice.doubts == {}
 
 
+@pytest.mark.parametrize("replaced", [None, {}], ids=["unknown data", "deleted since"])
+@pytest.mark.parametrize(
+    ("spec", "last_run", "is_hazard"),
+    [
+        pytest.param({"schedule": "0 3 * * *"}, None, False, id="it has never been due"),
+        pytest.param({"schedule": "0 12 * * *"}, NOON, False, id="it is not due again"),
+        pytest.param({"schedule": "0 14 * * *"}, None, True, id="its first run was due"),
+        pytest.param({"schedule": "@hourly"}, NOON, True, id="it was due again"),
+        pytest.param({"schedule": "10 16 * * *"}, None, True, id="it may run before the outage"),
+        pytest.param({"schedule": "0 14 * * *", "timeZone": "America/Lima"}, None, False, id="later in its zone"),
+        pytest.param({"schedule": "0 3 * * *"}, NOON, True, id="its last run shows another zone"),
+        pytest.param({"schedule": "0 9-17/5 * * MON-WED"}, None, False, id="other weekdays"),
+        pytest.param({"schedule": "0 9-17/5 1 * THU"}, None, True, id="either kind of day"),
+        pytest.param({"schedule": "@every 24h"}, None, True, id="not understood"),
+    ],
+)
+def test_a_cron_job_is_a_hazard_only_if_it_has_been_due(spec, last_run, is_hazard, replaced):
+    status = {"lastScheduleTime": last_run} if last_run else {}
+    restored = build_object("CronJob", "report", "1", spec, status, creationTimestamp="2026-04-09T10:00:00Z")
+    chosen = choose({CRON_JOB: restored}, replaced).packed.chosen
+    assert ("jobs" in apply_edits({"jobs": CountedObjects(1, (CRON_JOB,))}, chosen)) == is_hazard
+
+
 def test_a_cron_job_may_still_run_again_if_only_an_earlier_runs_old_data_can_be_read():
     chosen = choose({CRON_JOB: cron_job(NOON)}, None, earlier={CRON_JOB: cron_job(ONE)}).packed.chosen
     assert [edit.becomes for edit in chosen.edits] == [ONE]
