@@ -118,6 +118,7 @@ def damaged_database(reader):
 def empty_machine(reader):
     reader.type("runbook init --kind backup --host cp1 --store ~/store --key backup.key -o backup.yaml")
     reader.type("runbook snapshot save backup.yaml")
+    reader.type("runbook init --snapshot backup.yaml -o restore.yaml")
     _do(reader, "reset m1")
 
 

@@ -21,6 +21,8 @@ jobs:
           persist-credentials: false
       - name: Can we restore?
         env:
+          AWS_ACCESS_KEY_ID: ${{ secrets.AWS_ACCESS_KEY_ID }}  # the store's credentials; these two are for S3
+          AWS_SECRET_ACCESS_KEY: ${{ secrets.AWS_SECRET_ACCESS_KEY }}
           MAX_AGE: 1h  # without log shipping, a little more than the time between snapshots, such as 7h
         run: |
           code=0

@@ -22,6 +22,8 @@ jobs:
           persist-credentials: false
       - run: ./dry-run.sh prod
         env:
+          AWS_ACCESS_KEY_ID: ${{ secrets.AWS_ACCESS_KEY_ID }}  # the store's credentials; these two are for S3
+          AWS_SECRET_ACCESS_KEY: ${{ secrets.AWS_SECRET_ACCESS_KEY }}
           RUNBOOK_AGE_IDENTITY: /etc/runbook/backup.key
           SLACK_WEBHOOK: ${{ secrets.SLACK_WEBHOOK }}
       - uses: actions/upload-artifact@v6
