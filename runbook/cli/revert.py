@@ -161,16 +161,17 @@ def revert(
     plan = find_team_plan(plan, hosts)
     request = object_plans.build_request("revert", plan, hosts, login_options, snapshot, out)
     output_file.require_writable(out, force)
+    listing = _list_changes_command(plan)
     with object_plans.open_cluster(request) as cluster:
         source = cluster.draft.typed_source or MEMBERS_URL
         entries = [replace(entry, source=with_until(source, to) if to else source) for entry in entries]
         try:
             with cluster.open_sources(entries) as sources:
                 if changes:
-                    search = ChangeSearch(sources, cluster.backups, changes, _list_changes_command(plan))
+                    search = ChangeSearch(sources, cluster.backups, changes, listing)
                     found = search.find(kept, _ask_to_include if sys.stdin.isatty() and not yes else None)
                 elif run_id:
-                    found = take_first(sources, list_candidates(run_id, sources.plan, cluster.backups))
+                    found = take_first(sources, list_candidates(run_id, sources.plan, cluster.backups, listing))
                 else:
                     found = find_objects(sources, None if request.snapshot else cluster.backups)
         except NotFound as error:

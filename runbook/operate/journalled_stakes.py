@@ -51,6 +51,11 @@ def accepted_stakes(history: RunHistory) -> Stakes | None:
     return replace(stakes, service=None) if history.header.get("etcdctl_sha256") else stakes
 
 
+def was_cluster_down(history: RunHistory) -> bool:
+    """Return True if the last look before the outage has shown that no API server served."""
+    return history.is_on_fresh_hosts or latest_stakes(history).service not in (ServiceLevel.API, None)
+
+
 def count_revivals(history: RunHistory) -> int:
     """Return how often somebody else has let clients use the data that the newest generation replaces."""
     return sum(history.generation.outgoing_data in revival.served for revival in history.revivals)

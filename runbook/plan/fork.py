@@ -7,7 +7,7 @@ the end of an earlier branch, so it brings that branch's writes back without a r
 """
 
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import cached_property
 from typing import NamedTuple
@@ -53,6 +53,8 @@ class Fork:
     """Those of the members whose data was replaced."""
     in_place: bool = False
     """Whether the run's snapshot was taken from those members. If it was not, they may be a clone."""
+    cluster_was_down: bool = field(default=False, compare=False)
+    """True if it is known that no API server served the replaced data, so the restore was not to undo a mistake."""
 
     @property
     def kind(self) -> str:

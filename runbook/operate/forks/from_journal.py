@@ -6,6 +6,7 @@ from dataclasses import replace
 from runbook.engine.runs.entries import CheckResult, EngineStart, StepChange
 from runbook.engine.runs.grown_bump import journalled_numbers, with_grown_bump
 from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.journalled_stakes import was_cluster_down
 from runbook.plan.fork import Fork
 from runbook.plan.plan import Plan, RestorePlan
 from runbook.plan.states import FINISHED
@@ -56,6 +57,7 @@ def _describe_restore(plan: RestorePlan, history: RunHistory, swap: StepChange) 
         cluster_uid=str(content.get(CLUSTER_UID, "")),
         peer_urls=tuple(url for node in plan.members for url in node.peer_urls),
         in_place=content.get(IN_PLACE) is True,
+        cluster_was_down=was_cluster_down(history),
     )
 
 

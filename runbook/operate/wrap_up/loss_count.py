@@ -27,7 +27,14 @@ from runbook.plan.hidden_directories import HiddenDirectory
 from runbook.plan.plan import Plan, RestorePlan
 from runbook.plan.step import Target
 from runbook.snapshots.comparison.changes import Changes
-from runbook.snapshots.comparison.count import COMPARED_HOSTS, LOSS_LIST_NAME, SALVAGED, WITH_SERVED, name_loss_list
+from runbook.snapshots.comparison.count import (
+    COMPARED_HOSTS,
+    LAST_WRITES,
+    LOSS_LIST_NAME,
+    SALVAGED,
+    WITH_SERVED,
+    name_loss_list,
+)
 from runbook.snapshots.comparison.summary import (
     count_and_name,
     describe_by_kind,
@@ -36,6 +43,7 @@ from runbook.snapshots.comparison.summary import (
     select_counts,
     summarize,
 )
+from runbook.snapshots.etcd_files.wal.writes import printable_key
 from runbook.snapshots.members.recovery import at_the_stop
 from runbook.snapshots.members.recovery.disks import HostDisk
 from runbook.snapshots.members.salvage import notes
@@ -101,6 +109,8 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
     # Without a count, the revision that a restore has accepted may be another cluster's.
     if accepted and accepted.revision and (accepted.loss or history.generation.is_rollback):
         fields["unaccepted"] = count_and_name(loss.written_after(accepted.revision))
+    last_writes = {printable_key(name): revision for name, revision in loss.find_last_writes().items()}
+    fields[LAST_WRITES] = {name: last_writes[name] for name in summary["namespaces"] if name in last_writes}
     counts = {**select_counts(summary), "named": summary["named"]}
     return {**fields, **counts, "member": loss.member, "revision": loss.revision, "details": _describe_changes(summary)}
 

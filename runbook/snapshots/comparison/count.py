@@ -19,6 +19,8 @@ COMPARED_HOSTS = "compared_hosts"
 """The field of the lines ``loss`` and ``discarded`` for :attr:`LossCount.compared_hosts`."""
 LOSS_LIST_NAME = "lost.txt"
 """The file in the run's directory on this machine that names every object."""
+LAST_WRITES = "last_writes"
+"""In a line ``loss``: see :attr:`LossCount.last_writes`."""
 WITH_SERVED = "with_served"
 """In a line ``discarded``: see :attr:`LossCount.is_compared_with_served`."""
 
@@ -73,6 +75,8 @@ class LossCount:
     """The objects of each hazard that was found, by its ID."""
     namespaces: Mapping[str, Loss] | None = None
     """The counts of each namespace, the largest first; None if they are unknown."""
+    last_writes: Mapping[str, int] = field(default_factory=dict)
+    """The revision of the last lost write in each namespace, as far as it is known."""
     is_compared_with_served: bool = False
     """For a rollback. If False, the discarded data was compared with its own snapshot instead."""
     details: tuple[str, ...] = ()
@@ -100,6 +104,7 @@ class LossCount:
             ),
             hazards={id_: CountedObjects.from_stored(objects) for id_, objects in named.items()},
             namespaces=_parse_namespaces(fields.get("namespaces")),
+            last_writes={name: _as_int(last) for name, last in _as_mapping(fields.get(LAST_WRITES)).items()},
             is_compared_with_served=bool(fields.get(WITH_SERVED)),
             details=_as_strings(fields.get("details")),
             listing_path=str(fields.get("list", "")),

@@ -62,6 +62,7 @@ def fork_document(fork: Fork) -> dict[str, object]:
         "cluster_uid": fork.cluster_uid,
         "peer_urls": list(fork.peer_urls),
         "in_place": fork.in_place,
+        "cluster_was_down": fork.cluster_was_down,
         "source_revision": fork.source_revision,
         "source_last_write": _format_time(fork.source_written) if fork.source_written else None,
         "replaced_revision": fork.replaced_revision or None,
@@ -131,6 +132,7 @@ def _parse_fork(fork: Untrusted) -> Fork:
         cluster_uid=fork.text("cluster_uid", ""),
         peer_urls=fork.texts("peer_urls"),
         in_place=fork.flag("in_place"),
+        cluster_was_down=fork.flag("cluster_was_down"),
     )
 
 

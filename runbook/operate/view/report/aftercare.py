@@ -426,13 +426,15 @@ def _suggest_revert(history: RunHistory) -> list[NextStep]:
     if history.generation.is_rollback or not has_restored(history):
         return []
     steps = []
-    for run_id, namespace in list_lost_work(history):
-        command = format_command(
-            t"runbook revert --plan {_name_plan_file(history):shell} --run {run_id} -n {namespace}"
-        )
-        note = "type before finish: brings lost work back. Add --through to skip a mistake"
+    for run_id, namespace, may_have_mistake in list_lost_work(history):
+        plan_file = _name_plan_file(history)
+        command = format_command(t"runbook revert --plan {plan_file:shell} --run {run_id} -n {namespace}")
+        note = "type before finish: brings lost work back"
         if run_id != history.run_id:
-            note = "brings back what the earlier restore has lost. To skip a mistake, add --through MOMENT"
+            note = "brings back what the earlier restore has lost"
+        if may_have_mistake:
+            command += " --through MOMENT"
+            note += ". MOMENT: the end of the mistake"
         steps.append(NextStep(printable(command), note))
     return steps
 

@@ -9,6 +9,7 @@ from runbook.base.errors import RunbookError
 from runbook.engine.runs.directory import all_runs
 from runbook.engine.runs.grown_bump import journalled_numbers
 from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.journalled_stakes import was_cluster_down
 from runbook.operate.replay import replay_run
 from runbook.operate.view.report import data_loss
 from runbook.snapshots.comparison.summary import NO_NAMESPACE, OTHER_NAMESPACES
@@ -20,6 +21,8 @@ class LostWork(NamedTuple):
 
     run_id: str
     namespace: str
+    may_have_mistake: bool
+    """The restore has replaced a serving cluster, so its purpose was probably to undo a mistake."""
 
 
 def list_lost_work(history: RunHistory) -> Iterator[LostWork]:
@@ -32,10 +35,13 @@ def list_lost_work(history: RunHistory) -> Iterator[LostWork]:
     went_forward = any(_source_revision(other) < _source_revision(history) for other in earlier)
     for run in (history, *earlier):
         counts_changes = run is not history or not went_forward
-        for namespace, loss in (data_loss.find_run_loss(run).count.namespaces or {}).items():
-            has_lost_work = loss.created or (loss.changed and counts_changes)
+        served_revision = 0 if run is history else _source_revision(history)
+        count = data_loss.find_run_loss(run).count
+        for namespace, loss in (count.namespaces or {}).items():
+            is_served_again = 0 < count.last_writes.get(namespace, count.revision) <= served_revision
+            has_lost_work = (loss.created or (loss.changed and counts_changes)) and not is_served_again
             if has_lost_work and namespace not in (NO_NAMESPACE, OTHER_NAMESPACES):
-                yield LostWork(run.run_id, namespace)
+                yield LostWork(run.run_id, namespace, not was_cluster_down(run))
                 break
 
 

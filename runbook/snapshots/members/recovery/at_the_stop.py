@@ -17,7 +17,7 @@ from runbook.snapshots.comparison.changes import Changes, compare
 from runbook.snapshots.comparison.stamps import Stamp, continues, last_write, share_a_write
 from runbook.snapshots.etcd_files.format.bolt_writer import write_snapshot
 from runbook.snapshots.etcd_files.format.identity_keys import prefix_of
-from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
+from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, namespace_of
 from runbook.snapshots.etcd_files.format.protobuf import has_job_ended
 from runbook.snapshots.etcd_files.format.verification import verified_changes
 from runbook.snapshots.etcd_files.wal.records import MAX_RECORD_BYTES
@@ -77,6 +77,14 @@ class LossAtStop:
         keys = [*self.changes.created, *self.changes.changed] if self.changes else []
         objects = [key for key in keys if key.startswith(f"{ETCD_PREFIX}/".encode())]
         return [key for key in objects if last_write(key, self.stamps[key]) > revision]
+
+    def find_last_writes(self) -> dict[bytes, int]:
+        """Return the revision of the last lost write in each namespace."""
+        last_writes: dict[bytes, int] = {}
+        for key in self.written_after(0):
+            namespace = namespace_of(key)
+            last_writes[namespace] = max(last_writes.get(namespace, 0), last_write(key, self.stamps[key]))
+        return last_writes
 
 
 @dataclass(frozen=True)

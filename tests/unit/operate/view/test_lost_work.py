@@ -4,6 +4,7 @@ import pytest
 
 from runbook.operate.replay import replay
 from runbook.operate.view.report import aftercare, lost_work
+from runbook.plan.stakes import ServiceLevel, Stakes
 from tests.support.journal_lines import HEADER, line, step
 
 CREATED = {"created": 1, "changed": 0, "deleted": 0}
@@ -11,12 +12,13 @@ CHANGED = {"created": 0, "changed": 1, "deleted": 0}
 DELETED = {"created": 0, "changed": 0, "deleted": 1}
 
 
-def replay_restore(namespaces, plan_file="/gone/restore.yaml"):
+def replay_restore(namespaces, plan_file="/gone/restore.yaml", service="down", **loss):
     totals = {verb: sum(counts[verb] for counts in namespaces.values()) for verb in CREATED}
     journal = [
         line("run", 0, **{**HEADER, "plan_file": str(plan_file)}),
+        line("stakes", 1, stakes=Stakes(service=ServiceLevel(service)).to_stored()),
         *(step(1, name, to) for name in ("SwapData", "StartApiServers") for to in ("ACTING", "DONE")),
-        line("loss", 2, **totals, namespaces=namespaces, why=""),
+        line("loss", 2, **totals, namespaces=namespaces, why="", **loss),
         line("state", 3, to="complete", **{"from": "outage"}),
     ]
     return replay(journal)
@@ -45,13 +47,26 @@ def test_the_command_names_a_namespace_that_has_lost_work(namespaces, named):
     assert [command.split()[-1] for command in list_revert_commands(namespaces)] == named
 
 
-def test_after_a_second_restore_the_command_names_the_run_that_has_lost_the_work(monkeypatch):
-    first = replay_restore({"ml": CREATED})
+def test_after_the_restore_of_a_serving_cluster_the_command_asks_for_the_end_of_the_mistake():
+    (command,) = list_revert_commands({"ml": CREATED}, "/gone/restore.yaml", "api")
+    assert command.endswith("-n ml --through MOMENT")
+
+
+@pytest.mark.parametrize(
+    ("loss", "work"),
+    [
+        pytest.param({}, [("first", "ml", False)], id="the revisions are unknown"),
+        pytest.param({"last_writes": {"ml": 21}}, [("first", "ml", False)], id="a write is still lost"),
+        pytest.param({"last_writes": {"ml": 20}, "revision": 30}, [], id="the second restore has all writes"),
+    ],
+)
+def test_after_a_second_restore_the_command_names_the_first_run_if_it_has_lost_work(monkeypatch, loss, work):
+    first = replay_restore({"ml": CREATED}, **loss)
     first.run_id = "first"
     second = replay_restore({"shop": CHANGED})  # it has only replaced an older state
     monkeypatch.setattr(lost_work, "_list_superseded_restores", lambda _: [first])
     monkeypatch.setattr(lost_work, "_source_revision", lambda history: 10 if history is first else 20)
-    assert list(lost_work.list_lost_work(second)) == [("first", "ml")]
+    assert list(lost_work.list_lost_work(second)) == work
 
 
 def test_the_command_names_the_plan_and_the_run(tmp_path):
