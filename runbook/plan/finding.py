@@ -93,6 +93,8 @@ OTHER_SOURCES = "other_sources"
 """In the data of a blocking finding: the values of ``--snapshot`` that pass its check, each with its consequence."""
 PARTIAL_PASSES: Mapping[str, Any] = frozendict(partial_passes=True)
 """In the data of a blocking finding: it only warns with ``--partial``."""
+UNDELETE_FIRST = "undelete_first"
+"""In the data of a blocking finding: the `undelete` command for the objects that its check misses."""
 TASK = "task"
 """In the data of a finding: the reason and the command of work by hand that is left after the run."""
 KUBE_PROXY, CNI, GITOPS, OLD_ADDRESSES = "kube_proxy", "cni", "gitops", "old_addresses"

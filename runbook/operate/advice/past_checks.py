@@ -2,9 +2,10 @@
 
 from collections.abc import Iterator, Sequence
 
-from runbook.base.errors import NextStep
+from runbook.base import typed_command
+from runbook.base.errors import NextStep, RepeatCommand
 from runbook.operate.advice.ignored_checks import advice_to_ignore
-from runbook.plan.finding import OTHER_SOURCES, PARTIAL_PASSES, Finding
+from runbook.plan.finding import OTHER_SOURCES, PARTIAL_PASSES, UNDELETE_FIRST, Finding
 from runbook.plan.repairs import Revert
 
 
@@ -18,13 +19,20 @@ def add_ways_past_checks(
     """
     if other_sources := list(_advise_other_sources(findings, command)):
         steps = [step for step in steps if NextStep(step).verb not in ("run", "preview")]
-    return (*other_sources, *_advise_partial(findings, command), *steps, *advice_to_ignore(findings, command))
+    remedies = (*other_sources, *_advise_undelete(findings), *_advise_partial(findings))
+    return (*remedies, *steps, *advice_to_ignore(findings, command))
 
 
-def _advise_partial(findings: Sequence[Finding], command: NextStep) -> Iterator[NextStep]:
+def _advise_undelete(findings: Sequence[Finding]) -> Iterator[NextStep]:
+    for finding in findings:
+        if finding.is_blocking and (command := finding.data.get(UNDELETE_FIRST)):
+            yield NextStep(command, "brings back the objects that the workloads need")
+
+
+def _advise_partial(findings: Sequence[Finding]) -> Iterator[NextStep]:
     """Yield the revert without the refused objects. A plan that is run from its file needs `partial: true` instead."""
-    if command.verb == Revert.verb and any(finding.has_mark(PARTIAL_PASSES) for finding in findings):
-        yield command.replacing(
+    if typed_command.current().verb == Revert.verb and any(finding.has_mark(PARTIAL_PASSES) for finding in findings):
+        yield RepeatCommand.changing(
             {"--partial": True}, "reverts all other objects, and leaves the refused ones as they are"
         )
 

@@ -26,7 +26,7 @@ DATA_KINDS = {
     "VolumeSnapshotContent.snapshot.storage.k8s.io": "volumesnapshotcontents.snapshot.storage.k8s.io",
 }
 """Each kind whose deletion erases data, with its name in etcd."""
-_PLAIN_KINDS = (
+PLAIN_KINDS = (
     *("ConfigMap", "Secret", "StorageClass.storage.k8s.io", "PriorityClass.scheduling.k8s.io"),
     *("RoleBinding.rbac.authorization.k8s.io", "ClusterRoleBinding.rbac.authorization.k8s.io"),
 )
@@ -59,7 +59,7 @@ def read_owner_uids(candidates: Sequence[Json], now: Index, read: ReadObject) ->
         holders = (read(now, key).body for key in now.live if kind_of(key) in DATA_KINDS.values())
         return find_owner_uids(holders, lambda references: _read_owners(references, now, read))
     except Refused:
-        return {body["metadata"].get("uid") for body in candidates if id_of(body).kind not in _PLAIN_KINDS}
+        return {body["metadata"].get("uid") for body in candidates if id_of(body).kind not in PLAIN_KINDS}
 
 
 def takes_data_along(body: Json, owner_uids: Collection[str]) -> bool:
@@ -72,17 +72,6 @@ def takes_data_along(body: Json, owner_uids: Collection[str]) -> bool:
     is_finalized_by_operator = body["metadata"].get("finalizers") and not ObjectName(name, group).built_in_kind
     is_owner = body["metadata"].get("uid") in owner_uids or field_at(body, _WHEN_DELETED) == "Delete"
     return bool(holds_data(kind) or is_owner or is_finalized_by_operator)
-
-
-def advise_on_refused(refused: Iterable[ObjectId]) -> str:
-    """Return how to revert objects that the API server refuses."""
-    advice = "fix what the API server objects to, such as a broken admission webhook"
-    if plain := list_briefly(name for name in refused if name.kind in _PLAIN_KINDS):
-        advice += (
-            f". An immutable object cannot be updated: if that applies to {plain}, delete it yourself, and revert it "
-            "by its name, with --to and without --through or --change"
-        )
-    return advice
 
 
 def describe_new_objects(

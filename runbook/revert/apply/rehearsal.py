@@ -2,8 +2,9 @@
 
 import gzip
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import batched
 
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
@@ -11,7 +12,8 @@ from runbook.hosts.programs.commands import script
 from runbook.plan.step import Command, Target
 from runbook.revert.apply import cluster_objects, updates, work
 from runbook.revert.apply.cluster_objects import ClusterObjects
-from runbook.revert.apply.updates import Update, UpdateState
+from runbook.revert.apply.refusals import Refusal, list_busy_names, parse_refusal
+from runbook.revert.apply.updates import UpdateState
 from runbook.revert.parcel import parcel
 from runbook.revert.parcel.item import DEFINITION, NAMESPACE, POD, SERVICE_ACCOUNT, ObjectId, id_of, with_last_applied
 from runbook.revert.parcel.parcel import ObjectForm, compact_json
@@ -24,6 +26,9 @@ _OBJECTS_PER_LANE = 100
 _MAX_LANES = 8
 _MAX_REASONS = 3
 """Each reason needs a request of its own."""
+_MAX_ATTEMPTS = 4
+"""For an object that somebody writes all the time."""
+_OBJECTS_PER_READING = 200
 _NAMES = 'jsonpath={.apiVersion}{"\\t"}{.kind}{"\\t"}{.metadata.namespace}{"\\t"}{.metadata.name}{"\\n"}'
 
 
@@ -31,40 +36,40 @@ _NAMES = 'jsonpath={.apiVersion}{"\\t"}{.kind}{"\\t"}{.metadata.namespace}{"\\t"
 class Rehearsal:
     """The result of the dry run."""
 
-    refused: dict[ObjectId, str] = field(default_factory=dict)
-    """Each has the API server's reason; "" if that was not asked for."""
-    conflicts: list[ObjectId] = field(default_factory=list)
-    """These have changed since their data was read."""
+    refused: dict[ObjectId, Refusal] = field(default_factory=dict)
+    conflicts: dict[ObjectId, list[str]] = field(default_factory=dict)
+    """These have changed since their data was read. Each has the fields with a third value."""
     update_count: int = 0
     """How many objects still need their update."""
 
 
 def rehearse(packed: bytes, cluster: ClusterObjects, ask: cluster_objects.Ask, target: Target) -> Rehearsal:
     """Test the parcel's updates and creations. ``cluster`` has the items to create. Raises ParseError."""
-    all_updates = updates.parse_updates(parcel.read_update_lines(packed))
+    all_updates = list(updates.read_updates(packed))
     definitions = [update.request for update in all_updates if update.id.kind == DEFINITION]
     # The dry run would judge a custom resource by the definition that the revert replaces.
     redefined = {f"{body['spec']['names']['kind']}.{body['spec']['group']}" for body in definitions}
     testable = {update.id: update for update in all_updates if update.id.kind not in redefined}
     rehearsal = Rehearsal(update_count=len(all_updates))
 
-    failed = _find_refused("replace", {name: update.request for name, update in testable.items()}, ask, target)
+    failed, _ = _send("replace", {name: update.request for name, update in testable.items()}, ask, target)
+    # Any write makes a request stale, also one to the status.
+    live = dict(read_objects((testable[name].request for name in failed), ask, target))
     renewed = {}
-    for update in _read_again([testable[name] for name in failed], ask, target):
+    for update in (replace(testable[name], live=live.get(name, {})) for name in failed):
         state = update.find_state()
         if state is UpdateState.PENDING:
-            renewed[update.id] = update.renewal.request
+            renewed[update.id] = _without_version(update.renewal.request)
             continue
         rehearsal.update_count -= 1
         if state is UpdateState.CONFLICT:
-            rehearsal.conflicts.append(update.id)
+            rehearsal.conflicts[update.id] = update.conflicting_fields
 
     for verb, requests in (("replace", renewed), ("create", _find_creations(packed, cluster, redefined))):
         for name in _find_refused(verb, requests, ask, target):
-            # A reason may quote the object.
-            may_ask = name.kind != "Secret" and sum(map(bool, rehearsal.refused.values())) < _MAX_REASONS
-            answer = ask(build_dry_run(target, verb, [_format_request(requests[name])])) if may_ask else None
-            rehearsal.refused[name] = replace(answer, out="").tail(2) if answer else ""
+            may_ask = len(rehearsal.refused) < _MAX_REASONS
+            errors = _send(verb, {name: requests[name]}, ask, target)[1] if may_ask else ""
+            rehearsal.refused[name] = Refusal() if list_busy_names(errors) else parse_refusal(name, errors)
     return rehearsal
 
 
@@ -93,30 +98,52 @@ def _format_request(request: Json) -> str:
     return compact_json(with_last_applied(request, None))
 
 
+def _without_version(request: Json) -> Json:
+    """Return a request that kubectl completes with the newest resourceVersion, just before it sends the request."""
+    metadata = {name: value for name, value in request["metadata"].items() if name != "resourceVersion"}
+    return {**request, "metadata": metadata}
+
+
 def _find_refused(
     verb: str, requests: Mapping[ObjectId, Json], ask: cluster_objects.Ask, target: Target
 ) -> list[ObjectId]:
+    """Return the objects that the API server refuses. One that is written during each attempt stays untested."""
+    refused: list[ObjectId] = []
+    for _ in range(_MAX_ATTEMPTS):
+        failed, errors = _send(verb, requests, ask, target)
+        busy_names = list_busy_names(errors)
+        requests = {name: requests[name] for name in failed if name.name in busy_names}
+        refused += (name for name in failed if name not in requests)
+    return refused
+
+
+def _send(
+    verb: str, requests: Mapping[ObjectId, Json], ask: cluster_objects.Ask, target: Target
+) -> tuple[list[ObjectId], str]:
+    """Send one dry run for each object. Return the objects that have failed, and kubectl's errors."""
     accepted = set()
+    errors = ""
     for batch in _split_into_batches(map(_format_request, requests.values())):
         result = ask(build_dry_run(target, verb, batch))
         output = result.out if result.code == 1 else cluster_objects.require_output(replace(result, err=""))
+        errors += result.err
         for line in output.splitlines():
             version, kind, namespace, name, *_ = *line.split("\t"), "", "", ""
             accepted.add(
                 id_of({"apiVersion": version, "kind": kind, "metadata": {"namespace": namespace, "name": name}})
             )
-    return [name for name in requests if name not in accepted]
+    return [name for name in requests if name not in accepted], errors
 
 
-def _read_again(stale: Sequence[Update], ask: cluster_objects.Ask, target: Target) -> Sequence[Update]:
-    """Give each update the object as it is now. Any write makes a request stale, also one to the status."""
-    live: dict[ObjectId, Json] = {}
-    for batch in _split_into_batches(compact_json(update.request) for update in stale):
-        try:
-            live |= updates.parse_live_objects(cluster_objects.require_output(ask(build_reading(target, batch))))
-        except (ValueError, LookupError) as error:
-            raise ParseError(str(error) if isinstance(error, ParseError) else "kubectl has printed no JSON") from None
-    return [replace(update, live=live.get(update.id, {})) for update in stale]
+def read_objects(bodies: Iterable[Json], ask: cluster_objects.Ask, target: Target) -> Iterator[tuple[ObjectId, Json]]:
+    """Yield those of these objects that exist, as they are now. Raises ParseError."""
+    for some in batched(bodies, _OBJECTS_PER_READING, strict=False):
+        for batch in _split_into_batches(map(compact_json, some)):
+            output = cluster_objects.require_output(ask(build_reading(target, batch)))
+            try:
+                yield from updates.parse_live_objects(output).items()
+            except ValueError, LookupError:
+                raise ParseError("kubectl has printed no JSON") from None
 
 
 def _split_into_batches(texts: Iterator[str]) -> Iterator[list[str]]:

@@ -3,6 +3,7 @@
 # Arguments: the run's directory, the tag `revert` or `put-back`, the list of work or "" for the requests in objects.gz,
 # and kubectl with its flags. A line is as in objects.gz; see parcel.py. A refusal is no failure here, because the next
 # look at the objects shows what is left. An update that waits for a successor is sent only from a list of work.
+# A list of work also has a `patch` for each object, which is sent if the object has been written since the look.
 # shellcheck disable=SC2016 # the dollar signs are awk's
 : from update_records.sh records
 : from must.sh must
@@ -16,7 +17,7 @@ umask 077
 tab=$(printf '\t')
 printed='jsonpath={.kind}/{.metadata.namespace}/{.metadata.name}/{.metadata.uid}{"\t"}'
 # The lists have the content of Secrets.
-trap 'rm -f -- update.open update.wave "$list"' EXIT
+trap 'rm -f -- update.open update.wave update.patch.* "$list"' EXIT
 count_lanes() {
   lanes=$(($(must wc -l <update.wave) / share + 1))
   [ "$lanes" -le 8 ] || lanes=8
@@ -45,6 +46,22 @@ replace_each() {
     printf '%s\t%s\tend\tinside\n' "$word" "$(printf '%s' "$answer" | tr -d '\n\t')"
   done
 }
+# shellcheck disable=SC2317,SC2329 # send calls it
+patch_each() {
+  while IFS=$tab read -r reference patch; do
+    printf '%s\n' "$patch" >"update.patch.$lane" && printf '%s\n' "$reference" | "$@" --patch-file "update.patch.$lane"
+  done
+}
+list_busy() {
+  records "$tag" | must cut -f 1 >update.done
+  awk -F '\t' -v wave="$wave" '
+    BEGIN {
+      while ((getline <"update.done") > 0) done[$1]
+      while ((getline <"update.refusals") > 0)
+        if (/\(Conflict\)/) for (at = split($0, words, "\""); at > 0; at--) busy[words[at]]
+    }
+    $1 == "patch" && $3 == wave && !($2 in done) && ($4 in busy) { print $5 FS $6 }' "$list"
+}
 : >update.refusals
 records "$tag" | must cut -f 1 >update.done
 if [ -n "$list" ]; then must cat -- "$list"; else must gzip -dc objects.gz; fi | awk -F '\t' -v tag="$tag" '
@@ -55,6 +72,9 @@ for wave in $(must cut -f 1 update.open | must uniq); do
   send "$tag" 100 "$@" replace --validate=false --field-manager=runbook -o "$printed"'{@}{"\tend\n"}'
   awk -F '\t' -v wave="$wave" '$1 == wave && $2 == "inside" { print $3 FS $4 FS $5 }' update.open >update.wave || exit
   send "$tag" 2 replace_each "$@" replace
+  [ -n "$list" ] && grep -q -F '(Conflict)' update.refusals || continue
+  list_busy >update.wave || exit
+  send "$tag" 2 patch_each "$@" patch --type=json --field-manager=runbook -o "$printed"'{@}{"\tend\tinside\n"}'
 done
 # `replace` cannot set kubectl's last applied configuration, without which the next `apply` would remove no field.
 if [ -z "$list" ] || [ -s "$list" ] || [ "$tag" = put-back ]; then

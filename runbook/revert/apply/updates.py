@@ -5,13 +5,16 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cached_property
+from itertools import batched
 from typing import NamedTuple
 
 from runbook.base.text import list_briefly
 from runbook.base.untrusted import ParseError
 from runbook.revert.merge import marks
 from runbook.revert.merge.content import Reverted, overlay_change, revert_fields
-from runbook.revert.parcel import helm
+from runbook.revert.merge.json_patch import build_patch
+from runbook.revert.merge.merging import format_path
+from runbook.revert.parcel import helm, parcel
 from runbook.revert.parcel.item import ObjectId, id_of, last_applied, with_last_applied
 from runbook.revert.parcel.parcel import INSIDE, NEXT_PAGE, PUT_BACK, REVERT, ObjectForm, compact_json
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED, field_at
@@ -72,6 +75,11 @@ class Update:
         before = overlay_change(self.request, self.replaced, written)
         return revert_fields(before, written, self._with_annotation(self.live))
 
+    @property
+    def conflicting_fields(self) -> list[str]:
+        """The names of the fields that have a third value; none if the object is gone."""
+        return [format_path(path) for path in self.renewal.conflicts] if self.live else []
+
     def find_state(self) -> UpdateState:
         """Return the state of an update that has no record yet."""
         if self.live and not self.renewal.changed:
@@ -107,6 +115,12 @@ class Update:
     @staticmethod
     def _lacks_annotation(body: Json) -> bool:
         return marks.is_pending(body) and not field_at(body, LAST_APPLIED)
+
+
+def read_updates(packed: bytes) -> Iterator[Update]:
+    """Yield the updates of a parcel, one at a time."""
+    for both_versions in batched(parcel.read_update_lines(packed), 2, strict=True):
+        yield from parse_updates(both_versions)
 
 
 def parse_updates(lines: Iterable[str]) -> list[Update]:
@@ -160,7 +174,7 @@ def parse_live_objects(text: str) -> Mapping[ObjectId, Json]:
 def format_work(look: str) -> str:
     """Return the list for ``update.sh``, with a new request for each object that is no conflict."""
     pending = select_pending(parse_updates(look.split("\n")))
-    return "".join(_format_line(REVERT, update, update.renewal.request) for update in pending)
+    return "".join(_format_lines(REVERT, update, update.renewal.request) for update in pending)
 
 
 def format_helm_work(look: str, *, partial: bool) -> str:
@@ -187,7 +201,7 @@ def select_pending(updates: Iterable[Update]) -> Iterator[Update]:
 def format_undo_work(look: str) -> str:
     """Return the list that puts the replaced values back."""
     pending = select_for_undo(parse_updates(look.split("\n")))
-    return "".join(_format_line(PUT_BACK, update, update.undo.request) for update in pending)
+    return "".join(_format_lines(PUT_BACK, update, update.undo.request) for update in pending)
 
 
 def format_left_alone(look: str) -> str:
@@ -199,6 +213,15 @@ def format_left_alone(look: str) -> str:
 def select_for_undo(updates: Iterable[Update], state: UpdateState = UpdateState.PENDING) -> Iterator[Update]:
     """Yield the updates whose undo has this state."""
     return (update for update in updates if update.find_undo_state() is state)
+
+
+def _format_lines(tag: str, update: Update, request: Json) -> str:
+    """Return the request, and the patch that ``update.sh`` sends if the object is written again in the meantime."""
+    _, namespace, name = update.id
+    metadata = {"namespace": namespace, "name": name}
+    reference = compact_json({"apiVersion": request["apiVersion"], "kind": request["kind"], "metadata": metadata})
+    patch = compact_json(build_patch(update.live, request))
+    return f"{_format_line(tag, update, request)}patch\t{update.word}\t{update.wave}\t{name}\t{reference}\t{patch}\n"
 
 
 def _format_line(tag: str, update: Update, request: Json) -> str:

@@ -16,13 +16,18 @@ from runbook.plan.step import Command, RunInputs, Target
 from runbook.plan.transport import Hosts
 from runbook.revert.apply import cluster_objects, rehearsal, source_comparison, updates, work, workloads
 from runbook.revert.apply.cluster_objects import ClusterObjects
-from runbook.revert.apply.deletion_advice import advise_on_refused
+from runbook.revert.apply.refusals import Refusal, advise_on_refused, describe_reasons
 from runbook.revert.apply.rehearsal import Rehearsal
+from runbook.revert.apply.volumes import VolumeFate
 from runbook.revert.checks.afterwards import CHECK_AND_RESUME, with_names
-from runbook.revert.checks.beforehand import LIVE_OBJECTS, MAX_JOURNALLED_NAMES, NOTHING_TO_UNDELETE
-from runbook.revert.merge import marks
+from runbook.revert.checks.beforehand import (
+    ADVICE_BY_VOLUME_FATE,
+    LIVE_OBJECTS,
+    MAX_JOURNALLED_NAMES,
+    NOTHING_TO_UNDELETE,
+)
+from runbook.revert.merge import erasure, marks
 from runbook.revert.merge.content import content_digest
-from runbook.revert.merge.merging import format_path
 from runbook.revert.parcel import parcel
 from runbook.revert.parcel.item import CONFLICT, ObjectId, ParcelItem, id_of
 from runbook.revert.parcel.scopes import Purpose
@@ -43,6 +48,20 @@ def _is_asked(target: Target) -> bool:
 
 def _describe_conflict(item: ParcelItem) -> str:
     return f"{item.id} ({list_briefly(item.conflicting_fields, 3) or 'it was deleted or created since'})"
+
+
+def _explain_conflicts(items: Sequence[ParcelItem], saw: str) -> Iterator[tuple[str, str, list[ObjectId]]]:
+    """Yield what was seen, what to do, and the objects. A claim with another volume cannot be overwritten."""
+    if others := [item for item in items if not item.volume]:
+        yield f"{saw}: {list_briefly(map(_describe_conflict, others))}", _RESOLVE_CONFLICT, [item.id for item in others]
+    claims_by_fate = defaultdict(list)
+    for item in (item for item in items if item.volume):
+        is_gone = item.reclaim_policy == erasure.DELETE
+        claims_by_fate[VolumeFate.DELETED if is_gone else VolumeFate.PASSED_OVER].append(item)
+    for fate, claims in claims_by_fate.items():
+        what, do = ADVICE_BY_VOLUME_FATE[fate]
+        listing = list_briefly(f"pv/{item.volume} of {item.id}" for item in claims)
+        yield f"{what}: {listing}", do, [item.id for item in claims]
 
 
 def _list_names(about: str, names: Sequence[ObjectId]) -> dict[str, object]:
@@ -92,30 +111,30 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
             return
         if not (result and (cluster := self._parse_cluster(plan, answers))):
             return
-        selected = [item for item in parcel.read_changed_items(plan.deleted_objects) if item.change == CONFLICT]
-        conflicts = [*(item.id for item in selected), *result.conflicts]
+        changed = parcel.read_changed_items(plan.deleted_objects)
+        conflicts = [item for item in changed if item.change == CONFLICT]
+        conflicts += [
+            replace(item, conflicting_fields=result.conflicts[item.id])
+            for item in changed
+            if item.id in result.conflicts
+        ]
         if not (result.update_count or conflicts or work.to_create(cluster)):
             yield self.ok("", "all selected objects have their earlier content", NOTHING_TO_UNDELETE)
             return
         summary = parcel.read_summary(plan.deleted_objects)
         yield self.ok("", f"{plural(result.update_count, 'object')} to update", {"about": note_ids.CHANGES, **summary})
-        changed = parcel.read_changed_items(plan.deleted_objects)
         if rolling := list_briefly(item.id for item in changed if item.replaces_pods):
             yield self.ok("", f"these workloads roll their pods out again: {rolling}")
         if stateful := list_briefly(item.id for item in changed if item.may_have_stuck_pods):
             yield self.ok("", f"the run deletes the unready pods of {stateful} that have the mistake's template")
-        if conflicts:
-            listing = list_briefly([*map(_describe_conflict, selected), *result.conflicts])
-            saw = f"these conflicts are left alone, because they have changed again: {listing}"
-            yield self.warns("", saw, _RESOLVE_CONFLICT, _list_names("conflicts", conflicts))
+        heading = "these conflicts are left alone, because they have changed again"
+        for saw, do, names in _explain_conflicts(conflicts, heading):
+            yield self.warns("", saw, do, _list_names("conflicts", names))
         if result.refused:
             yield self._report_refusals(plan, result.refused)
 
-    def _report_refusals(self, plan: Plan, refused: Mapping[ObjectId, str]) -> Finding:
-        reasons = "".join(f"; {name}: {reason}" for name, reason in refused.items() if reason)
-        saw = f"the API server refuses the earlier version of {list_briefly(refused)}{reasons}"
-        if any(name.kind == "Secret" for name in refused):
-            saw += "; the reason for a Secret is not shown, but often the Secret is immutable, or has another type"
+    def _report_refusals(self, plan: Plan, refused: Mapping[ObjectId, Refusal]) -> Finding:
+        saw = f"the API server refuses the earlier version of {list_briefly(refused)}{describe_reasons(refused)}"
         do = advise_on_refused(refused)
         data = _list_names("refused", list(refused))
         if cluster_objects.is_partial(plan):
@@ -214,16 +233,14 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
         reverted = outcomes.of(_Outcome.REVERTED, _Outcome.UNMANAGED)
         data = {"reverted": len(reverted), "names": [str(item.id) for item in reverted[:MAX_JOURNALLED_NAMES]]}
         yield self.ok("", f"this run has reverted {plural(len(reverted), 'object')}", data)
+        heading = "these objects have changed again since, and were left alone"
+        for saw, do, names in _explain_conflicts(outcomes.of(_Outcome.CONFLICT), heading):
+            yield with_names(self.blocks("", saw, do), names)
         reports = {
-            _Outcome.CONFLICT: (
-                self.blocks,
-                "these objects have changed again since, and were left alone",
-                _RESOLVE_CONFLICT,
-            ),
             _Outcome.REFUSED: (
                 self.warns if cluster_objects.is_partial(plan) else self.blocks,
                 "the API server has refused the earlier version of these objects",
-                advise_on_refused(item.id for item in outcomes.of(_Outcome.REFUSED)),
+                advise_on_refused({item.id: Refusal() for item in outcomes.of(_Outcome.REFUSED)}),
             ),
             _Outcome.REPEATED: (
                 self.blocks,
@@ -244,8 +261,7 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
         for outcome, (report, saw, do) in reports.items():
             if items := outcomes.of(outcome):
                 names = [item.id for item in items]
-                listing = list_briefly(map(_describe_conflict, items) if outcome is _Outcome.CONFLICT else names)
-                yield with_names(report("", f"{saw}: {listing}", do), names)
+                yield with_names(report("", f"{saw}: {list_briefly(names)}", do), names)
         for saw, do, command in (item.task_without_revision for item in outcomes.of(_Outcome.NOT_SUPERSEDED)):
             yield self.warns("", saw, f"{do}: {command}", {TASK: [f"{saw}; {do}", command]})
         if pods := outcomes.deleted_pods:
@@ -257,7 +273,7 @@ def _with_conflicting_fields(item: ParcelItem, unwritten: updates.Update | None)
     """Add the fields in which an object has become a conflict after the question."""
     if not (unwritten and unwritten.live):
         return item
-    return replace(item, conflicting_fields=[format_path(path) for path in unwritten.renewal.conflicts])
+    return replace(item, conflicting_fields=unwritten.conflicting_fields)
 
 
 def _find_outcome(item: ParcelItem, live: Json, unwritten: updates.Update | None) -> _Outcome:

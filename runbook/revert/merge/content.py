@@ -13,7 +13,7 @@ from runbook.revert.merge import brakes, erasure, marks
 from runbook.revert.merge.erasure import REPLICAS
 from runbook.revert.merge.field_sets import Authors, find_shape, without_fields
 from runbook.revert.merge.merging import ABSENT, Merge, Path, Shape, is_same, list_changes, value_at
-from runbook.revert.parcel.item import CLUSTER_IPS, CONTROLLER_ANNOTATIONS, digest, kind_with_group
+from runbook.revert.parcel.item import CLAIM, CLUSTER_IPS, CONTROLLER_ANNOTATIONS, digest, kind_with_group
 from runbook.snapshots.etcd_files.objects import cleaning
 from runbook.snapshots.etcd_files.objects.cleaning import ANNOTATIONS, LAST_APPLIED, FieldPath, field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
@@ -24,7 +24,8 @@ _FINALIZERS = ("metadata", "finalizers")
 _OWNERS = ("metadata", "ownerReferences")
 _OWN_FINALIZERS = ("kubernetes.io", "k8s.io", "external-attacher/")
 """A finalizer with one of these in its name is set by Kubernetes or by a storage driver, and protects something."""
-_SET_ONCE = (("spec", "volumeName"), ("spec", "storageClassName"))
+VOLUME_NAME = ("spec", "volumeName")
+_SET_ONCE = (VOLUME_NAME, ("spec", "storageClassName"))
 """Kubernetes fills in these fields of a claim, and then refuses to change them."""
 
 
@@ -87,6 +88,8 @@ def revert_fields(wanted: Json, mistaken: Json, now: Json, circumstances: Circum
         request["apiVersion"] = wanted["apiVersion"]
         if changed and not all(map(stays, list_changes(content_of(mistaken), content_of(now), shape))):
             merge.conflicts.append(("apiVersion",))
+    if _has_other_volume(request, now):
+        merge.conflicts.append(VOLUME_NAME)
     _set_field(request, LAST_APPLIED, _merge_last_applied(wanted, mistaken, now, shape))
     removed = {path for path in changed if value_at(request, path) is ABSENT}
     request["metadata"]["managedFields"] = _mark_managers(wanted, now, removed)
@@ -94,11 +97,6 @@ def revert_fields(wanted: Json, mistaken: Json, now: Json, circumstances: Circum
     cleaning.strip(request, [("metadata", name) for name in empty])
     kept = list(_list_kept_fields(reasons, wanted, mistaken, request))
     return Reverted(request, changed, merge.conflicts, kept)
-
-
-def build_request(wanted: Json, live: Json) -> Json:
-    """Return the object that replaces ``live``, with all the content of ``wanted`` that may go back."""
-    return revert_fields(wanted, live, live).request
 
 
 def overlay_change(start: Json, end: Json, base: Json) -> Json:
@@ -282,6 +280,11 @@ def _mark_managers(wanted: Json, now: Json, removed: Collection[Path]) -> list[J
 def _built_in_kind(kind: str) -> str:
     name, _, group = kind.lower().partition(".")
     return ObjectName(name, group).built_in_kind
+
+
+def _has_other_volume(request: Json, now: Json) -> bool:
+    """Return True for a claim that was created again. Kubernetes never lets a claim change its volume."""
+    return kind_with_group(now) == CLAIM and field_at(now, VOLUME_NAME) not in (None, field_at(request, VOLUME_NAME))
 
 
 def _has_address(body: Json) -> bool:

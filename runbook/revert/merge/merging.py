@@ -6,7 +6,6 @@ This knows nothing of Kubernetes' kinds. The caller gives the shape of the value
 from collections import defaultdict
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from enum import Enum
 from typing import Any
 
 from runbook.snapshots.etcd_files.objects.cleaning import path_step
@@ -19,11 +18,7 @@ type Place = tuple[str | None, ...]
 """A path that stands for all elements of its lists. It has None instead of each element."""
 
 
-class _Absent(Enum):
-    ABSENT = "absent"
-
-
-ABSENT = _Absent.ABSENT
+ABSENT = sentinel("ABSENT")
 """The value of a field that does not exist."""
 
 

@@ -10,6 +10,7 @@ from runbook.revert.apply.cluster_objects import Resource
 from runbook.revert.apply.deletion_advice import describe_new_objects
 from runbook.revert.deletions.deletion import capture
 from runbook.revert.deletions.packing import ParcelBuilder
+from runbook.revert.deletions.selection import read_or_empty
 from runbook.revert.merge import content, erasure, marks
 from runbook.revert.merge.kept_fields import describe_kept_fields
 from runbook.revert.merge.merging import format_path
@@ -17,7 +18,7 @@ from runbook.revert.mistakes.helm_revert import revert_releases
 from runbook.revert.mistakes.mistaken_revisions import MistakenRevisions
 from runbook.revert.mistakes.reversal import Conflict, Reversal, States, Versions, is_kept_by_cluster
 from runbook.revert.parcel.helm import release_of_record
-from runbook.revert.parcel.item import CONFLICT, UPDATE, ParcelItem, ReadObject, digests, id_of
+from runbook.revert.parcel.item import CLAIM, CONFLICT, UPDATE, ParcelItem, ReadObject, digests, id_of
 from runbook.revert.parcel.parcel import Packer, ParcelNote
 from runbook.snapshots.comparison.changes import Changes
 from runbook.snapshots.comparison.hazards import CRON_JOBS
@@ -54,7 +55,9 @@ def build_parcel(
         if item.may_have_stuck_pods:
             item.mistaken_revisions = mistaken_revisions.find(key)
     for key, conflict in reversal.conflicts.items():
-        _pack_conflict(builder.packer, key, conflict)
+        item = _pack_conflict(builder.packer, key, conflict)
+        if item.id.kind == CLAIM:
+            _note_lost_volume(item, conflict.request, read_or_empty(read, states.now, key), states)
     builder.packer.add_summary(_summarize(list(reversal.updates), created))
     for note in (*helm_work.notes, *_find_notes(reversal, states, read)):
         builder.packer.add_note(note)
@@ -95,13 +98,23 @@ def _pack_update(packer: Packer, key: bytes, versions: Versions, successor: str)
     return item
 
 
-def _pack_conflict(packer: Packer, key: bytes, conflict: Conflict) -> None:
+def _pack_conflict(packer: Packer, key: bytes, conflict: Conflict) -> ParcelItem:
     item = ParcelItem(id_of(conflict.request), conflict.request["apiVersion"], wave_of(kind_of(key)))
     item.change = CONFLICT
     item.paths = list(conflict.changed)
     item.content = content.content_digest(conflict.request, conflict.changed)
     item.conflicting_fields = [format_path(path) for path in conflict.fields]
     packer.add(item, {}, None, {})
+    return item
+
+
+def _note_lost_volume(item: ParcelItem, earlier: Json, now: Json, states: States) -> None:
+    """Note the old volume of a claim that was created again, and whether that volume was deleted."""
+    volume = field_at(earlier, content.VOLUME_NAME)
+    if volume and "kind" in now and field_at(now, content.VOLUME_NAME) != volume:
+        item.volume = volume
+        is_gone = f"/registry/persistentvolumes/{volume}".encode() not in states.now.live
+        item.reclaim_policy = erasure.DELETE if is_gone else ""
 
 
 def _path_of(key: bytes, body: Json) -> str:

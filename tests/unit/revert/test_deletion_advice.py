@@ -5,7 +5,7 @@ import pytest
 from runbook.plan import note_ids
 from runbook.revert.apply import deletion_advice, undoing
 from runbook.revert.apply.cluster_objects import ClusterObjects, LiveObject
-from runbook.revert.parcel.item import CLAIM, DEFINITION, NAMESPACE, STATEFUL_SET, VOLUME, ObjectId, ParcelItem, id_of
+from runbook.revert.parcel.item import ParcelItem, id_of
 from tests.support.deleted_shop import make_object
 from tests.unit.revert.test_revert import change, find_note, make_config, mark_revision, select
 
@@ -53,18 +53,6 @@ def test_a_new_workload_that_owns_no_claim_is_in_the_command(world):
 def test_a_custom_resource_with_a_finalizer_may_take_data_along():
     metadata = {"name": "orders", "uid": "1", "finalizers": ["example.com/drop-database"]}
     assert deletion_advice.takes_data_along({"apiVersion": "example.com/v1", "kind": "Sql", "metadata": metadata}, ())
-
-
-@pytest.mark.parametrize("kind", [CLAIM, VOLUME, NAMESPACE, DEFINITION, STATEFUL_SET, "Sql.example.com"])
-def test_the_advice_on_a_refused_object_does_not_offer_its_deletion(kind):
-    advice = deletion_advice.advise_on_refused([ObjectId(kind, "", "orders")])
-    assert advice == deletion_advice.advise_on_refused([])
-
-
-def test_only_an_object_without_data_is_named_for_a_deletion():
-    advice = deletion_advice.advise_on_refused([ObjectId("ConfigMap", "shop", "a"), ObjectId(CLAIM, "shop", "orders")])
-    assert "configmap/shop/a" in advice
-    assert "orders" not in advice
 
 
 def test_a_refused_rollback_does_not_advise_deleting_the_owner_of_a_claim():

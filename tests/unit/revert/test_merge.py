@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from runbook.plan import note_ids
 from runbook.revert.apply.managers import hand_back_fields
 from runbook.revert.apply.updates import Update, UpdateState
-from runbook.revert.merge.content import Circumstances, build_request, content_of, overlay_change, revert_fields
+from runbook.revert.merge.content import Circumstances, content_of, overlay_change, revert_fields
 from runbook.revert.merge.merging import format_path
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 
@@ -26,6 +26,10 @@ def manager(name, fields, operation="Update"):
 def make(kind="Deployment", version="apps/v1", metadata=None, **spec):
     metadata = {"name": "web", "namespace": "shop", "uid": "1", **(metadata or {})}
     return {"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec}
+
+
+def build_request(wanted, live):
+    return revert_fields(wanted, live, live).request
 
 
 def with_variables(*pairs, is_declared=True):

@@ -25,7 +25,7 @@ from runbook.revert import steps
 from runbook.revert.apply import cluster_objects, updates
 from runbook.revert.apply.updates import Update, UpdateState
 from runbook.revert.checks.reverts import Revertible
-from runbook.revert.merge.content import build_request, content_digest
+from runbook.revert.merge.content import content_digest
 from runbook.revert.parcel import parcel
 from runbook.revert.preparation import deleted_objects
 from runbook.revert.saved.kept_copy import KeptCopy
@@ -36,6 +36,7 @@ from tests.support import repair_plans
 from tests.support.deleted_shop import make_object, terminating
 from tests.support.driver.in_process import invoke
 from tests.support.journal_lines import HEADER, line
+from tests.unit.revert.test_merge import build_request
 
 OLD_DATA, RESTORED = "/backups/old.db", "/backups/restored.db"
 FINISHED = {"conditions": [{"type": "Complete", "status": "True"}]}

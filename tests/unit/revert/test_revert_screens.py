@@ -4,10 +4,8 @@ import io
 
 import pytest
 
-from runbook.base.errors import NextStep
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.advice.outage import describe_position
-from runbook.operate.advice.past_checks import add_ways_past_checks
 from runbook.operate.registry import procedure_for_plan
 from runbook.operate.view.preview import repair as repair_view
 from runbook.operate.view.progress.tracker import Tracker
@@ -15,7 +13,7 @@ from runbook.operate.view.report.objects import list_objects
 from runbook.operate.view.status_page.content import build_content
 from runbook.operate.view.status_page.server import render_page
 from runbook.plan import check_ids
-from runbook.plan.finding import NOT_BACK, PARTIAL_PASSES, Finding, Severity
+from runbook.plan.finding import NOT_BACK, Finding, Severity
 from runbook.plan.note_ids import DELETED_PODS
 from runbook.plan.repairs import repairs_for_journal
 from runbook.plan.run_status import RunStatus
@@ -53,13 +51,6 @@ def test_the_status_page_and_the_position_of_a_halt_do_not_speak_of_a_repair(pla
 def test_the_progress_has_no_step_without_work(plan):
     rows = Tracker(plan, procedure_for_plan(plan)).rows
     assert [name for name in rows if name.endswith("-1")] == ["StageObjects-1", "UpdateObjects-1"]
-
-
-def test_the_first_next_command_after_a_refused_object_has_partial():
-    refusal = Finding(check_ids.REVERTIBLE, "", Severity.BLOCKS, "refused", data=PARTIAL_PASSES, if_ignored="it halts")
-    command = NextStep("runbook revert -n shop --to 5 --host cp1")
-    first, *_ = add_ways_past_checks([command], [refusal], command)
-    assert "--partial" in first.command
 
 
 def test_the_report_lists_every_object_with_its_outcome():

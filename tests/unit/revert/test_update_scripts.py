@@ -5,6 +5,8 @@ import json
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from runbook.plan.sequels import ask_one
 from runbook.plan.step import Result, RunInputs
 from runbook.revert.apply import cluster_objects, updates, workloads
@@ -14,6 +16,8 @@ from runbook.revert.parcel.scopes import Purpose
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED
 from tests.support.deleted_shop import PLAN, make_object
 from tests.unit.revert.test_scripts import run
+
+VALUES = ((parcel.REVERT, "good"), (parcel.PUT_BACK, "bad"))
 
 
 def write_parcel(directory, bodies):
@@ -66,6 +70,25 @@ def test_an_update_waits_until_the_run_has_created_its_successor(tmp_path):
     assert find_awaited() == [successor]
     (tmp_path / "created").write_text(f"{successor}\tuid\n")
     assert find_awaited() == [""]
+
+
+@pytest.mark.parametrize(("reason", "is_patched"), [("Conflict", True), ("Invalid", False)])
+def test_only_an_object_that_was_written_since_the_look_is_patched(tmp_path, reason, is_patched):
+    bad = make_object("ConfigMap", "prices", data={"value": "bad"})
+    write_parcel(tmp_path, [bad])
+    lines = [f"{tag}\tword\t1\t{json.dumps(bad | {'data': {'value': value}})}" for tag, value in VALUES]
+    (work := tmp_path / "work").write_text(updates.format_work("\n".join([*lines, f"live\t{json.dumps(bad)}"])))
+    refusal = f'Error from server ({reason}): Operation cannot be fulfilled on configmaps "prices"'
+    answer = f"""[ "$0" = patch ] || {{ echo '{refusal}' >&2; exit 1; }}; cat update.patch.* >sent"""
+    assert run(cluster_objects.UPDATE, tmp_path, parcel.REVERT, work, "sh", "-c", answer).returncode == 0
+    assert (tmp_path / "sent").exists() == is_patched
+    assert not list(tmp_path.glob("update.patch.*"))
+    if is_patched:
+        assert json.loads((tmp_path / "sent").read_text()) == [
+            {"op": "test", "path": "/metadata/uid", "value": bad["metadata"]["uid"]},
+            {"op": "test", "path": "/data/value", "value": "bad"},
+            {"op": "add", "path": "/data/value", "value": "good"},
+        ]
 
 
 def test_only_the_pods_that_were_really_deleted_are_recorded(tmp_path):

@@ -325,6 +325,14 @@ def reverting(*replies: Result) -> Fault:
     return Fault(plan, replies=replies, answer=lambda _, command: refusal if command.input else listing)
 
 
+def workload_without_secret(_: FaultSetup) -> Fault:
+    """A deleted Deployment needs a Secret that the cluster lacks."""
+    pod = {"containers": [{"name": "web", "envFrom": [{"secretRef": {"name": "db"}}]}]}
+    packed = deleted.pack_revert(deleted.make_object("Deployment", "web", spec={"template": {"spec": pod}}))
+    plan = replace(repair("revert: namespace/shop, from: /etcd.db"), deleted_objects=packed)
+    return Fault(plan, answer=lambda *_: Result(0))
+
+
 def workload_without_pods(_: FaultSetup) -> Fault:
     (item,) = parcel.read_items(deleted.pack_parcel({**deleted.WEB, "status": {"availableReplicas": 2}}))
     now = {**deleted.WEB, "spec": {"replicas": 2}, "status": {"observedGeneration": 1, "availableReplicas": 0}}
@@ -347,6 +355,7 @@ ALARM = {"0/Status/errors": ["memberID:1 alarm:NOSPACE "]}
 IGNORABLE = {
     "backups-cluster": Row("different CAs", backup_of_another_cluster),
     "revertible": Row("admission webhook denied", lambda _: reverting()),
+    "references-exist": Row("secret/shop/db", workload_without_secret),
     "units": Row("does not print its version", lambda _: edited_unit(lambda etcd: replace(etcd, version=""))),
     "etcd-unit": Row("ETCD_PRE_VOTE", lambda _: changed_unit(repair_unit.REFUSED)),
     "snapshot-content": Row("does not start on that data", snapshot_of_newer_etcd),
@@ -395,6 +404,7 @@ IGNORABLE = {
     "former-manifests": Row("quota", partial(former_manifest, former.SMALL_QUOTA)),
 }
 GUARDED = {
+    "references-exist": Row("secret/shop/db", workload_without_secret),
     "units": Row("masked", lambda _: edited_unit(units.with_facts(LoadState="masked"))),
     "etcd-unit": Row("/srv/etcd", lambda _: changed_unit(repair_unit.OTHER_DATA)),
     "api-servers-listed": Row("10.0.1.99", unlisted_api_server),
