@@ -1,5 +1,6 @@
 """What all tests need of the process that they run in."""
 
+import contextlib
 import errno
 import gc
 import os
@@ -15,6 +16,7 @@ from hypothesis import settings
 
 from runbook.base import invocation, terminal
 from runbook.hosts import this_machine
+from runbook.snapshots.members.recovery.disks import CopiedDisk
 from runbook.snapshots.sources.opening import held_copy
 
 pytest_plugins = ["tests.support.targets", "tests.support.costs", "tools.long.plugin", "tests.support.kubeconfigs"]
@@ -154,5 +156,8 @@ def _no_host_without_a_lab(request: pytest.FixtureRequest, monkeypatch: pytest.M
         monkeypatch.setattr(socket.socket, "connect", guarded)
         # The records of forks are read over connections of their own, which no fake host replaces.
         monkeypatch.setattr("runbook.operate.forks.known._read_host", lambda _plan, _node, known: known)
+        # So are the members' logs that may continue a shipped log.
+        no_data = contextlib.nullcontext([CopiedDisk(Path("/nonexistent"), "m1")])
+        monkeypatch.setattr("runbook.operate.snapshots.recovered_snapshot._open_members", lambda _plan: no_data)
     yield
     assert not dialled

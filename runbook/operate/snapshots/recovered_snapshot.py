@@ -1,13 +1,14 @@
 """Build a plan's snapshot from a write-ahead log. From then on, it is treated like a downloaded snapshot."""
 
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import IO
 
 from runbook.base import scratch
-from runbook.base.background import run_in_thread
+from runbook.base.background import await_result, run_in_thread
 from runbook.base.errors import Refused
 from runbook.control_plane.supervisors.encryption_keys import find_encryption_keys
 from runbook.engine.runs import directory as runs
@@ -16,6 +17,7 @@ from runbook.hosts.upload import SourceError
 from runbook.plan.plan import Recovery, RestorePlan, Snapshot
 from runbook.plan.recovery_report import RecoveryReport
 from runbook.plan.step import RunInputs, Target
+from runbook.snapshots.members.followed import continuing
 from runbook.snapshots.members.followed.restoring import StoredLog
 from runbook.snapshots.members.recovery import kept_history, sources
 from runbook.snapshots.members.recovery.disks import CopiedDisk, HostDisk, open_host_disks
@@ -29,12 +31,13 @@ def build_snapshot(
 ) -> RestorePlan:
     """Return the plan with its snapshot, until ``stack`` is closed. A ``base`` from a store is fetched already.
 
-    With a ``log`` from the store, no host is asked. Raises Refused, SourceError, StoreTrouble and OSError.
+    With a ``log`` from the store, the hosts are asked only if they may have a moment that this log lacks. Raises
+    Refused, SourceError, StoreTrouble and OSError.
     """
     output, path = stack.enter_context(scratch.file_with_path(0, runs.state_dir))
     if base and log:
         with base.path.open("rb") as file:
-            report = log.build(file, recovery, output)
+            report = _apply_shipped_log(plan, log, file, recovery, output)
     elif recovery.directory:
         with contextlib.closing(CopiedDisk(Path(recovery.directory))) as disk:
             disk.read_position()
@@ -69,6 +72,22 @@ def build_snapshot(
     if base:
         snapshot = replace(snapshot, bundle=base.bundle, bundled_ca=base.bundled_ca, by_date=base.by_date)
     return replace(plan, snapshot=snapshot)
+
+
+def _apply_shipped_log(
+    plan: RestorePlan, log: StoredLog, base: IO[bytes], recovery: Recovery, output: IO[bytes]
+) -> RecoveryReport:
+    if not (recovery.until and log.is_newest and plan.members) or plan.fresh_hosts:
+        return log.build(base, recovery, output)
+    build = partial(continuing.build_with_members, log, base, partial(_open_members, plan), recovery, output)
+    return await_result(run_in_thread(build))  # in a thread, because no store can be reached from a lab's network
+
+
+@contextlib.contextmanager
+def _open_members(plan: RestorePlan) -> Iterator[list[HostDisk]]:
+    enter_lab(plan)
+    with open_host_disks([Target(plan, RunInputs(), node) for node in plan.members]) as disks:
+        yield disks
 
 
 def _replay_log_on_base(

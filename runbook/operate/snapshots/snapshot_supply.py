@@ -18,7 +18,7 @@ from runbook.control_plane.supervisors.kubeadm import new_manifests
 from runbook.control_plane.supervisors.kubeadm.stored_bundle import find_first_that_fits, read_for_new_machines
 from runbook.hosts.commands import read_only_script
 from runbook.hosts.connecting import find_missing_login_files, host_connector
-from runbook.operate.snapshots import point_in_time_copy
+from runbook.operate.snapshots import other_sources, point_in_time_copy
 from runbook.operate.snapshots.private_keys import load_keys_if_encrypted, load_private_keys
 from runbook.operate.snapshots.store_selection import (
     caching_downloads,
@@ -61,12 +61,14 @@ from runbook.snapshots.stores import bundles
 from runbook.snapshots.stores.base import Store, StoreTrouble
 from runbook.snapshots.stores.copying import shared_copy
 from runbook.snapshots.stores.sealing import Unsealable
+from runbook.snapshots.stores.sidecar import is_name
 lazy from runbook.operate.snapshots import recovered_snapshot
 
 _FILE_KIND_SCRIPT = Script(
     "snapshot.KIND", f'f=$1; [ ! -d "$f" ] || echo directory; [ -f "$f" ] || exit 0{file_kind.LOOK_SCRIPT}'
 )
 _UNREADABLE_REFERENCES = ("snapshot-unavailable", "snapshot-invalid", "member-data-unreadable", "hosts-unknown")
+_NO_LOG_ON_HOSTS_REFERENCES = ("wal-gap", "wal-of-other-cluster", "member-data-unreadable", "hosts-unknown")
 _HISTORY_GONE_REFERENCES = (*COMPACTION_REFUSALS, "member-data-unreadable", "snapshot-unavailable")
 
 
@@ -80,7 +82,7 @@ def local_snapshot(plan: Plan, stream: TextIO | None) -> Iterator[Plan]:
     with contextlib.ExitStack() as stack:
         with refusing_if_unavailable(), caching_downloads(plan, stream):
             if _should_fetch(plan):
-                plan = _fetch_and_keep_snapshot(plan.as_restore, stack, stream)
+                plan = _fetch_or_offer_way_out(plan.as_restore, stack, stream)
         yield plan
 
 
@@ -91,7 +93,7 @@ def local_snapshot_for_checks(plan: Plan, stream: TextIO) -> Iterator[Plan]:
         try:
             with caching_downloads(plan, stream):
                 if _should_fetch(plan):
-                    plan = _fetch_and_keep_snapshot(plan.as_restore, stack, stream)
+                    plan = _fetch_or_offer_way_out(plan.as_restore, stack, stream)
         except SnapshotUnavailable as error:
             offers = tuple(error.offers.items()) if isinstance(error, SourceUndecided) else ()
             problem = SourceProblem(error.problem, error.remedy, offers)
@@ -101,6 +103,17 @@ def local_snapshot_for_checks(plan: Plan, stream: TextIO) -> Iterator[Plan]:
 
 def _should_fetch(plan: Plan) -> bool:
     return not (find_missing_login_files(plan) or plan.repair)
+
+
+def _fetch_or_offer_way_out(plan: RestorePlan, stack: contextlib.ExitStack, stream: TextIO | None) -> RestorePlan:
+    def build(other_plan: RestorePlan) -> RestorePlan:
+        with contextlib.ExitStack() as trial:
+            return _fetch_and_keep_snapshot(other_plan, trial, stream)
+
+    try:
+        return _fetch_and_keep_snapshot(plan, stack, stream)
+    except SnapshotUnavailable as error:
+        raise other_sources.add_way_out(plan, error, build) from error.__cause__
 
 
 def _fetch_and_keep_snapshot(plan: RestorePlan, stack: contextlib.ExitStack, stream: TextIO | None) -> RestorePlan:
@@ -173,7 +186,7 @@ def read_snapshot_bundle(plan: RestorePlan) -> Bundle | None:
 def _build_on_stored_base(
     plan: RestorePlan, source: Snapshot, recovery: Recovery, stack: contextlib.ExitStack, stream: TextIO | None
 ) -> RestorePlan:
-    """Build on the newest base that has the moment: with its followed log, or else with the hosts' log."""
+    """Build on the newest base that has the moment: with its shipped log, and then with the hosts' log."""
     requested_name = source.name or parse_reference(recovery.base).name
     with translating_recovery_errors(), offering_other_sources(plan):
         store = open_snapshot_store(replace(plan, snapshot=source))
@@ -196,7 +209,7 @@ def _build_on_stored_base(
         log = None
         if base.segments or base.trusts_date or recovery.until in ("", str(base.sidecar.revision)):
             keys = load_keys_if_encrypted(source, SelectedSnapshot(name, base.sidecar), f"{base.store.url}/{name}")
-            log = restoring.StoredLog(base, keys.identities)
+            log = restoring.StoredLog(base, keys.identities, is_newest=base is newest_base)
         snapshot_with_base = replace(plan.snapshot, base=replace(source, name=name))
         built_plan = _build_from_log(replace(plan, snapshot=snapshot_with_base), recovery, stack, stream, log)
         with translating_recovery_errors():
@@ -302,6 +315,9 @@ def fetch_snapshot(
         try:
             return _build_from_log(plan, source.recovery, stack, stream)
         except SnapshotUnavailable as error:
+            if error.reference in _NO_LOG_ON_HOSTS_REFERENCES and source.base and _names_own_snapshot(source.base):
+                with contextlib.suppress(SnapshotUnavailable):  # the snapshot may have a shipped log
+                    return _build_on_stored_base(plan, source.base, source.recovery, stack, stream)
             if error.reference in _UNREADABLE_REFERENCES and (store_url := suggest_store_url(source.source)):
                 problem = f"{error.problem}; if this is a store of snapshots, write {store_url}"
                 raise SnapshotUnavailable(problem, error.remedy, error.next_steps, error.reference) from error
@@ -355,6 +371,11 @@ def fetch_snapshot(
             fetched_source = replace(fetched_source, bundled_ca=_read_bundled_ca(store, selection, keys.identities))
     _require_same_sha256(snapshot_url, copy.facts.sha256, run_sha256)
     return replace(plan, snapshot=fetched_source)
+
+
+def _names_own_snapshot(source: Snapshot) -> bool:
+    """Return True for the URL of a snapshot that runbook has saved in a store."""
+    return source.store is not None and is_name(parse_reference(source.source).name)
 
 
 def _read_bundled_ca(store: Store, selection: SelectedSnapshot, identities: Sequence[Any]) -> str:

@@ -26,14 +26,26 @@ type _Undecided = NewerBackupUnread | MaybeNewerUnreadable | Unsigned | AllGiven
 
 
 class SnapshotUnavailable(Exception):
-    """The snapshot is not available. ``next_steps`` are the commands for the ``remedy``."""
+    """The snapshot is not available. ``next_steps`` are the commands for the ``remedy``.
 
-    def __init__(self, problem: str, remedy: str, advice: Sequence[NextStep] = (), reference: str = "") -> None:
+    ``is_worth_a_retry`` says whether the same command may work after the remedy.
+    """
+
+    def __init__(
+        self,
+        problem: str,
+        remedy: str,
+        advice: Sequence[NextStep] = (),
+        reference: str = "",
+        *,
+        is_worth_a_retry: bool = True,
+    ) -> None:
         super().__init__(f"{problem}; {remedy}")
         self.problem = problem
         self.remedy = remedy
         self.next_steps = tuple(advice)
         self.reference = reference or "snapshot-unavailable"
+        self.is_worth_a_retry = is_worth_a_retry
 
 
 class SourceUndecided(SnapshotUnavailable):
@@ -48,11 +60,8 @@ class SourceUndecided(SnapshotUnavailable):
         super().__init__(problem, remedy[:1].lower() + remedy[1:], reference=reference)
         self.offers = offers
         self.repair = repair
-
-    @property
-    def is_worth_a_retry(self) -> bool:
-        """Whether the same command may work after the ``repair``. A decrypted file has another name."""
-        return bool(self.repair) and not any(source.startswith(DECRYPTED_NAME) for source in self.offers)
+        needs_other_name = any(source.startswith(DECRYPTED_NAME) for source in offers)
+        self.is_worth_a_retry = bool(repair) and not needs_other_name
 
 
 def _refuse_to_choose(trouble: _Undecided, checks: Sequence[str] = ()) -> SourceUndecided:
@@ -74,10 +83,11 @@ def refusing_if_unavailable() -> Iterator[None]:
     try:
         yield
     except SnapshotUnavailable as error:
-        next_steps = [*error.next_steps, RepeatCommand.unchanged("after fixing the problem")]
+        next_steps = list(error.next_steps)
+        if error.is_worth_a_retry:
+            next_steps.append(RepeatCommand.unchanged("after fixing the problem"))
         if isinstance(error, SourceUndecided):
-            choices = [RepeatCommand.changing({"--snapshot": source}, note) for source, note in error.offers.items()]
-            next_steps = [*next_steps, *choices] if error.is_worth_a_retry else [*choices]
+            next_steps += [RepeatCommand.changing({"--snapshot": url}, note) for url, note in error.offers.items()]
         raise Refused(
             f"spec.snapshot.from: {error}",
             reference=error.reference,

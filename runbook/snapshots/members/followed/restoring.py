@@ -643,7 +643,11 @@ class StoredLog:
 
     base: BaseSnapshot
     identities: Sequence[Any]
+    is_newest: bool = False
+    """Whether no later base comes before the wanted moment, so that the members' logs may continue this one."""
     end: int = 0
+    fault: str = ""
+    """What is wrong with the first bad segment."""
     has_later_format: bool = False
     """The log continues with a segment of a later release."""
     _clock: list[tuple[int, int]] = field(default_factory=list, init=False)
@@ -654,21 +658,34 @@ class StoredLog:
 
         The part before a bad segment can be restored, but only by asking for a moment in that part.
         """
-        report, name = RecoveryReport(complete=False), self.base.sidecar.name
-        until = recovery.until or (str(self.base.cut.revision) if self.base.cut else "")
-        wanted = Recovery(base=name, until=until, decrypt=recovery.decrypt)
+        with self.open_entries(snapshot) as entries:
+            return self.apply(snapshot, entries, recovery, out)
+
+    @contextlib.contextmanager
+    def open_entries(self, snapshot: IO[bytes]) -> Iterator[Entries]:
+        """Yield the intact entries after the snapshot, and set ``fault``. Raises as :meth:`build` does."""
         with contextlib.closing(Entries()) as entries:
             try:
-                fault = self.load(open_database(snapshot).applied(), entries)
-                self._add_notes(report, fault, until)
-                shipped = ShippedTimes(tuple(self._clock), self.base.trusts_date)
-                rebuild(snapshot, LogToApply(entries, entries.last, shipped=shipped), wanted, out, report)
+                self.fault = self.load(open_database(snapshot).applied(), entries)
             except NotBolt as error:
-                raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
-            except Refused as error:
-                if fault and error.reference in BASE_TOO_NEW:
-                    raise self._refusal(f"{fault}; {error.message}", recovery.until) from error
-                raise
+                raise Refused(f"{self.base.sidecar.name} {error}", reference="snapshot-invalid") from error
+            yield entries
+
+    def apply(self, snapshot: IO[bytes], entries: Entries, recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
+        """Do as :meth:`build`, with the entries of :meth:`open_entries`."""
+        report, fault = RecoveryReport(complete=False), self.fault
+        until = recovery.until or (str(self.base.cut.revision) if self.base.cut else "")
+        wanted = Recovery(
+            base=self.base.sidecar.name, until=until, rounds_up=recovery.rounds_up, decrypt=recovery.decrypt
+        )
+        self._add_notes(report, fault, until)
+        shipped = ShippedTimes(tuple(self._clock), self.base.trusts_date)
+        try:
+            rebuild(snapshot, LogToApply(entries, entries.last, shipped=shipped), wanted, out, report)
+        except Refused as error:
+            if fault and error.reference in BASE_TOO_NEW:
+                raise self._refusal(f"{fault}; {error.message}", recovery.until) from error
+            raise
         if fault and not until:
             message = f"{fault}; the intact part ends at until={report.revision} ({rfc3339(self.end)})"
             raise self._refusal(message, recovery.until)

@@ -91,7 +91,7 @@ def _build_from_kept(
 ) -> RecoveryReport | None:
     """Stop at the first log that shows the deletion: older data could only have an earlier one of the same name."""
     databases = [data for data in kept if data.is_database and not recovery.base]
-    if (report := _build_from_database(databases, disks, recovery, out)) or _shows_deletion(disks, name):
+    if (report := _build_from_database(databases, disks, recovery, out)) or shows_deletion(disks, name):
         return report
     for directory in dict.fromkeys(posixpath.basename(data.path) for data in kept if not data.is_database):
         with _open_old_disks(nodes, directory, kept) as old:
@@ -101,7 +101,7 @@ def _build_from_kept(
                 report = _build_from_database(databases, old, recovery, out)
             if report:
                 return _note_later_changes_lost(report, f"the old data in {directory}")
-            if _shows_deletion(old, name):
+            if shows_deletion(old, name):
                 return None
     return _build_from_database(databases, (), recovery, out)
 
@@ -132,10 +132,11 @@ def _note_later_changes_lost(report: RecoveryReport, source: str) -> RecoveryRep
     return report
 
 
-def _shows_deletion(disks: Sequence[Disk], name: ObjectName) -> bool:
+def shows_deletion(disks: Sequence[Disk], name: ObjectName, since: int = 0) -> bool:
+    """Return True if a log has a deletion of the object, at or after the time ``since`` or at an unknown time."""
     in_parallel(disks, Disk.read_log)
     return any(
-        event.verb in DELETION_VERBS and matches(name, event.key)
+        event.verb in DELETION_VERBS and matches(name, event.key) and not 0 < event.time < since
         for disk in disks
         if disk.log
         for event in read_events(disk)

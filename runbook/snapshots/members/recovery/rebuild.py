@@ -21,7 +21,7 @@ from runbook.snapshots.etcd_files.format.bolt_writer import Pair, write_snapshot
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.snapshots.etcd_files.format.protobuf import has_job_ended
 from runbook.snapshots.etcd_files.wal import requests
-from runbook.snapshots.etcd_files.wal.entries import Entries
+from runbook.snapshots.etcd_files.wal.entries import Entries, JoinedEntries
 from runbook.snapshots.etcd_files.wal.records import MAX_RECORD_BYTES, encode_message, parse_numbers
 from runbook.snapshots.etcd_files.wal.writes import printable_key
 from runbook.snapshots.members.recovery import moment
@@ -46,7 +46,7 @@ class LogToApply:
     ``landmarks`` are pairs of index and revision from real members. The replay must reach the same revisions.
     """
 
-    entries: Entries
+    entries: Entries | JoinedEntries
     committed: int
     landmarks: tuple[tuple[int, int], ...] = ()
     shipped: moment.ShippedTimes = field(default_factory=moment.ShippedTimes)
@@ -64,7 +64,7 @@ class Replayed:
     """A database with a log applied. ``base`` is its revision before the log, ``certain`` the last committed one."""
 
     keyspace: Keyspace
-    entries: Entries
+    entries: Entries | JoinedEntries
     base: int
     certain: int
     shipped: moment.ShippedTimes = field(default_factory=moment.ShippedTimes)
@@ -139,7 +139,7 @@ def _require_landmarks(keyspace: Keyspace, log: LogToApply) -> None:
             keyspace.confirmed = revision
 
 
-def find_granted_leases(entries: Entries) -> dict[int, int]:
+def find_granted_leases(entries: Entries | JoinedEntries) -> dict[int, int]:
     """Return the seconds of all leases in the log: a member's database has forgotten those that have expired."""
     logged_requests = (requests.parse_request(data) for _, data in entries.between(0, entries.last))
     return {

@@ -8,6 +8,7 @@ from runbook.base.errors import Refused
 from runbook.plan.plan import Recovery
 from runbook.plan.recovery_report import RecoveryReport
 from runbook.plan.recovery_url import FRESHEST
+from runbook.snapshots.etcd_files.wal.entries import Entries, JoinedEntries, have_same_overlap
 from runbook.snapshots.etcd_files.wal.summary import LogTail
 from runbook.snapshots.members.recovery import comparison, early_copy, election_notes, passed_over
 from runbook.snapshots.members.recovery.database_choice import Shortlist
@@ -79,7 +80,7 @@ def _write_snapshot(
                 keyspace = Keyspace(open_database(early[name]), spool)
                 if keyspace.database.compacted() >= choice.replayed.keyspace.database.compacted():
                     raise
-                comparison.require_logged_values(keyspace, log.entries)
+                comparison.require_logged_values(keyspace, winner.entries)
                 write_moment(replay(keyspace, log), recovery, out, report)
             saw = f"etcd has just compacted, so the old revisions are from the first copy of {name} alone"
             do = "they were compared only with the log, as far as it reaches; look at the objects that come back"
@@ -87,34 +88,49 @@ def _write_snapshot(
     return choice.disk
 
 
-def build_from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
+def build_from_snapshot(
+    base: IO[bytes], disks: Sequence[Disk], recovery: Recovery, out: IO[bytes], shipped: Entries | None = None
+) -> RecoveryReport:
     """Apply a member's log to a verified snapshot, write the result to ``out``, and return the report.
 
     One log is enough, so the other logs are read only if needed. Raises Refused if no log can be applied.
+    The member's log need only reach back to the end of the snapshot's ``shipped`` entries.
     """
     database = open_database(base)
     members = {key for key, *_ in database.newest_first(b"members")}
     failures = []
-    for disk in _read_logs_intact_first(disks, database.applied()):
+    applied = max(database.applied(), shipped.last if shipped else 0)
+    for disk in _read_logs_intact_first(disks, applied):
         try:
             if not disk.log:
                 raise Refused(disk.read_error, reference="member-data-unreadable")
             shares_member = any(b"%x" % member in members for member in (disk.log.node_id, *(disk.log.voters or ())))
-            if not shares_member or disk.log.last_term < database.term() or disk.log.last_index < database.applied():
+            if not shares_member or disk.log.last_term < database.term() or disk.log.last_index < applied:
                 raise Refused("its log does not continue this snapshot", reference="wal-of-other-cluster")
             report = RecoveryReport(disk.name, complete=disk.log.tail is not LogTail.CORRUPT)
             election_notes.note_damage(disk, report)
             report.add_note("log", f"applies the log of {disk.name} to the snapshot of revision {database.revision()}")
             committed = min(max(disk.applied, disk.log.known_commit), disk.log.last_index)
+            entries = _join(shipped, disk.entries) if shipped and applied > database.applied() else disk.entries
             landmarks = ((disk.applied, disk.revision),) if disk.is_position_consistent else ()
             out.seek(0)
             out.truncate(0)
-            rebuild(base, LogToApply(disk.entries, committed, landmarks), recovery, out, report)
+            rebuild(base, LogToApply(entries, committed, landmarks), recovery, out, report)
             return report
         except Refused as error:
             error.message = f"{disk.name}: {error.message}"
             failures.append(error)
     raise min(failures, key=lambda error: error.reference == "member-data-unreadable")
+
+
+def _join(shipped: Entries, logged: Entries) -> JoinedEntries:
+    """Return a shipped log with the member's log that continues it. Raises Refused."""
+    if shipped.last + 1 < logged.first:
+        message = f"the shipped log ends at entry {shipped.last}, but its log begins only at entry {logged.first}"
+        raise Refused(message, reference="wal-gap")
+    if not have_same_overlap(shipped, logged, shipped.last):
+        raise Refused("its log does not continue the shipped log", reference="wal-of-other-cluster")
+    return JoinedEntries(shipped, logged)
 
 
 def _read_logs_intact_first(disks: Sequence[Disk], after: int) -> Iterator[Disk]:
