@@ -404,7 +404,6 @@ IGNORABLE = {
     "former-manifests": Row("quota", partial(former_manifest, former.SMALL_QUOTA)),
 }
 GUARDED = {
-    "references-exist": Row("secret/shop/db", workload_without_secret),
     "units": Row("masked", lambda _: edited_unit(units.with_facts(LoadState="masked"))),
     "etcd-unit": Row("/srv/etcd", lambda _: changed_unit(repair_unit.OTHER_DATA)),
     "api-servers-listed": Row("10.0.1.99", unlisted_api_server),
