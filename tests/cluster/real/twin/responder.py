@@ -1,8 +1,14 @@
 """The responder reads `history`, reverts the first line of the mistake, and answers each question truthfully."""
 
+import contextlib
 import json
+import os
 import re
+import select
 import shlex
+import subprocess
+import termios
+from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import datetime
 
@@ -12,6 +18,7 @@ from tests.support.errors import next_steps
 
 _LINE_OF_HISTORY = re.compile(r"^\S*\d\d:\d\d:\d\d\S* +~?(\d+) ", re.MULTILINE)
 _LINE_OF_PROGRESS = re.compile(r"^\+\d+:\d\d.*\n", re.MULTILINE)
+_QUESTION = re.compile(r"Revert change (?P<number>\d+) too\? [^\n]*: \Z|Type (?P<name>\S+) to continue: \Z")
 _MAX_REFUSALS = 10
 
 
@@ -71,6 +78,48 @@ def revert_with_yes(responder: RealDriver, lines: Lines) -> Ending:
         else:
             words += [f"--change={number}" if number in lines.numbers else f"--keep={number}" for number in related]
     raise AssertionError("the refusals do not end")
+
+
+def revert_on_a_terminal(responder: RealDriver, lines: Lines) -> Ending:
+    """Answer yes for each line of the mistake, and no for any other change."""
+    words = ["revert", *map(str, responder.hosts()), "--change", str(lines.numbers[0])]
+    shown, questions = b"", 0
+    with _open_terminal(responder, words) as (process, terminal):
+        while text := _read_screen(terminal, responder.time_limit):
+            shown += text
+            if question := _QUESTION.search(shown[-200:].decode(errors="replace")):
+                questions += bool(question["number"])
+                answer = question["name"] or ("yes" if int(question["number"]) in lines.numbers else "no")
+                os.write(terminal, f"{answer}\n".encode())
+        exit_code = process.wait()
+    screen = shown.decode().replace("\r\n", "\n")
+    print("$ runbook", *words, f"# exit {exit_code}\n{screen}")
+    return Ending(exit_code, questions, screen)
+
+
+@contextlib.contextmanager
+def _open_terminal(responder: RealDriver, words: list[str]) -> Iterator[tuple[subprocess.Popen[bytes], int]]:
+    ours, theirs = os.openpty()
+    termios.tcsetwinsize(theirs, (60, 120))
+    streams = {"stdin": theirs, "stdout": theirs, "stderr": theirs}
+    argv, environment = responder.argv(*words), responder.environment()
+    process = responder.lab.in_operator(lambda: subprocess.Popen(argv, env=environment, **streams))
+    os.close(theirs)
+    try:
+        yield process, ours
+    finally:
+        process.kill()
+        process.wait()
+        os.close(ours)
+
+
+def _read_screen(terminal: int, seconds: float) -> bytes:
+    """Return the next output, or nothing once the program has ended."""
+    assert select.select([terminal], [], [], seconds)[0], "the command is silent, or waits for an unknown answer"
+    try:
+        return os.read(terminal, 1 << 16)
+    except OSError:
+        return b""
 
 
 def _list_numbers(words: list[str], option: str) -> set[int]:

@@ -16,7 +16,7 @@ from tests.cluster.real.quick_api import QuickApi
 from tests.cluster.real.twin.colleague import Shift, Work, draw_shift, prepare_desk
 from tests.cluster.real.twin.judge import ORDER, Field, Observer, State, compare, is_named, list_live_pods, list_objects
 from tests.cluster.real.twin.mistakes import KINDS, Mistake
-from tests.cluster.real.twin.responder import Ending, Lines, read_history, revert_with_yes
+from tests.cluster.real.twin.responder import Ending, Lines, read_history, revert_on_a_terminal, revert_with_yes
 from tests.cluster.real.twin.team import Team
 from tests.support import seeds
 from tests.support.driver.real import RealDriver
@@ -183,7 +183,7 @@ def test_twin(responder: RealDriver, api: QuickApi, outcomes: list[Outcome], cas
         for work in done:
             work.do(twin)
         lines = read_history(responder, team, since, revisions)
-        ending = revert_with_yes(responder, lines)
+        ending = chance.choice([revert_on_a_terminal, revert_with_yes])(responder, lines)
 
         wait_for_rollouts(api, twin)
         pods, twin_pods = read_settled_pods(observers)
