@@ -2,6 +2,7 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from runbook.base.layout import Screen
@@ -12,6 +13,22 @@ from runbook.plan.procedure import Procedure
 from runbook.plan.repair import Repair
 from runbook.plan.step import RunInputs
 from runbook.plan.transport import Hosts
+
+
+@dataclass(frozen=True)
+class Wording:
+    """The words in which screens, reports and notifications speak of an operation other than a restore."""
+
+    purpose: str
+    doing: str
+    done: str
+    """For example "repair etcd", "repairing" and "repaired"."""
+    while_preparing: str
+    while_verifying: str
+    """For the headings of those phases in a preview."""
+    success: str
+    undone: str
+    """For the notifications about a complete run, and about one that was rolled back."""
 
 
 class Extension:
@@ -47,6 +64,18 @@ class Extension:
     def record_outcome(self, plan: Plan, history: RunHistory) -> None:
         """Note how `run`, `resume` or `rollback` has left the run."""
 
+    def list_tasks(self, history: RunHistory) -> list[dict[str, str]]:
+        """Return the work by hand that only this operation leaves."""
+        return []
+
+    def format_remainder(self, history: RunHistory) -> list[str]:
+        """Return the last lines of the result, about what is still wrong or in doubt."""
+        return []
+
+    def list_objects(self, history: RunHistory) -> list[dict[str, str]]:
+        """Return the ``name`` and the ``outcome`` of each Kubernetes object of the run, for its report."""
+        return []
+
     def prepare_finish(self, plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> None:
         """Read from the hosts what is still needed, before `finish` removes the run's files."""
 
@@ -57,6 +86,10 @@ class Extension:
 
 class RepairExtension(Extension, ABC):
     """An operation whose plan has ``spec.repair``. It builds its own procedure from those entries."""
+
+    @abstractmethod
+    def choose_wording(self, entries: Sequence[Repair]) -> Wording:
+        """Return the words for a plan with these entries."""
 
     @abstractmethod
     def build_procedure(self, entries: Sequence[Repair], nodes: Sequence[str], *, stacked: bool) -> Procedure:

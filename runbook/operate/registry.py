@@ -9,7 +9,8 @@ from pkgutil import resolve_name
 from typing import Any
 
 from runbook.base.errors import UsageError
-from runbook.operate.extension import Extension, RepairExtension
+from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.extension import Extension, RepairExtension, Wording
 from runbook.plan.check import Check
 from runbook.plan.edits import PROTECTS
 from runbook.plan.own_step import list_own_steps, parse_listed_steps
@@ -32,6 +33,16 @@ _REVERT_EXTENSION = "runbook.revert.extension:EXTENSION"
 def extension_of(plan: Plan) -> Extension:
     """Return what this plan's operation adds to the flow."""
     return _extension_of_entries(plan.repair) if plan.repair else Extension()
+
+
+def extension_of_run(history: RunHistory) -> Extension:
+    """Return what this run's operation adds to the flow."""
+    return _extension_of_entries(history.repairs) if history.repairs else Extension()
+
+
+def wording_of(entries: tuple[Repair, ...]) -> Wording:
+    """Return the words for a plan with these entries in ``spec.repair``."""
+    return _extension_of_entries(entries).choose_wording(entries)
 
 
 def procedure_for_plan(plan: Plan, absent: Collection[str] = ()) -> Procedure:

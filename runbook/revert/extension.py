@@ -9,27 +9,46 @@ from typing import Any, override
 from runbook.base.layout import Screen
 from runbook.engine.runs import migrations
 from runbook.engine.runs.run_history import RunHistory
-from runbook.operate.extension import RepairExtension
+from runbook.operate.extension import RepairExtension, Wording
 from runbook.plan.finding import Finding
 from runbook.plan.plan import Plan
 from runbook.plan.procedure import Procedure
 from runbook.plan.repair import Repair
+from runbook.plan.repairs import Revert
 from runbook.plan.step import RunInputs
 from runbook.plan.transport import Hosts
+from runbook.repair.extension import REPAIR_WORDING
 from runbook.revert import sequence, steps
 from runbook.revert.parcel import parcel
-lazy from runbook.operate.view.preview.repair import describe_nothing_to_undelete
+from runbook.revert.view import result
 
 # `status` and `report` need only the procedure.
 lazy from runbook.revert.checks.beforehand import NOTHING_TO_UNDELETE
 lazy from runbook.revert.preparation import deleted_copies, deleted_objects
 lazy from runbook.revert.view import reverted_fields
 
+_REVERT_WORDING = Wording(
+    purpose="revert objects",
+    doing="reverting",
+    done="reverted",
+    while_preparing="no object is changed yet",
+    while_verifying="the objects and their workloads are checked",
+    success="the objects are reverted and verified",
+    undone="the revert was rolled back",
+)
+
 
 class Reverts(RepairExtension):
     """Reads the objects before anything else, and keeps track of their saved copies."""
 
     reads_source_first = True
+    list_tasks = staticmethod(result.list_tasks)
+    format_remainder = staticmethod(result.format_remainder)
+    list_objects = staticmethod(result.list_objects)
+
+    @override
+    def choose_wording(self, entries: Sequence[Repair]) -> Wording:
+        return _REVERT_WORDING if isinstance(entries[0], Revert) else REPAIR_WORDING
 
     @override
     def build_procedure(self, entries: Sequence[Repair], nodes: Sequence[str], *, stacked: bool) -> Procedure:
@@ -63,7 +82,7 @@ class Reverts(RepairExtension):
     def end_without_run(self, plan: Plan, findings: Sequence[Finding]) -> str:
         if not any(finding.has_mark(NOTHING_TO_UNDELETE) for finding in findings):
             return ""
-        explanation = describe_nothing_to_undelete(plan, findings)
+        explanation = result.describe_nothing_to_do(plan, findings)
         return "\n".join([explanation, *deleted_copies.release_copies_without_run(findings)])
 
     @override

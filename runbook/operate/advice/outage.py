@@ -7,8 +7,8 @@ from runbook.base.text import duration, format_timestamp, listed
 from runbook.engine.runs.entries import HostCommand, Revival, StakesCompared
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.advice import host_facts
+from runbook.operate.registry import wording_of
 from runbook.plan import check_ids
-from runbook.plan.repairs import Revert, name_operation
 from runbook.plan.run_status import RunStatus
 from runbook.plan.states import FINISHED, ProbeVerdict, StepState
 from runbook.plan.step import Effect
@@ -18,7 +18,6 @@ _POSITIONS = {
     RunStatus.PLANNED: "before the first step",
     RunStatus.PREPARING: "while preparing",
     RunStatus.OUTAGE: "during the outage",
-    RunStatus.REPAIRING: "while repairing",
     RunStatus.VERIFYING: "while verifying",
     RunStatus.ROLLING_BACK: "while rolling back",
 }
@@ -74,8 +73,8 @@ def describe_position(history: RunHistory) -> str | None:
         return "after the API came back"
     if phase == RunStatus.OUTAGE and not (history.outages or history.is_on_fresh_hosts):
         return "before the outage"
-    if phase == RunStatus.REPAIRING and name_operation(history.header) == Revert.noun:
-        return "while reverting"
+    if phase == RunStatus.REPAIRING:
+        return f"while {wording_of(history.repairs).doing}"
     return _POSITIONS.get(phase) if phase else None
 
 

@@ -9,7 +9,6 @@ from runbook.base.text import list_briefly, printable, utc
 from runbook.base.untrusted import ParseError
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.advice.repairs import has_changed_cluster
-from runbook.operate.view.report.aftercare import UNDELETE_ENDED
 from runbook.plan import note_ids
 from runbook.plan.finding import NOT_BACK, Finding
 from runbook.plan.plan import Plan
@@ -21,6 +20,7 @@ from runbook.revert.checks.afterwards import Undeleted
 from runbook.revert.checks.beforehand import EXISTING
 from runbook.revert.parcel.scopes import Purpose
 from runbook.revert.saved.kept_copy import RECENT_SUFFIX, KeptCopy
+from runbook.revert.view.result import UNDELETE_ENDED
 
 
 def copies_by_entry(findings: Iterable[Finding]) -> dict[str, KeptCopy]:

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.operate.view.report.aftercare import undelete_doubts
 from runbook.revert.parcel import parcel
 from runbook.revert.preparation import deleted_copies
 from runbook.revert.saved.kept_copy import KeptCopy
+from runbook.revert.view.result import undelete_doubts
 from runbook.snapshots.etcd_files.objects.order import Wave
 from tests.support.deleted_shop import (
     BOOK,

@@ -2,8 +2,8 @@
 
 import pytest
 
-from runbook.operate.view.report.aftercare import undelete_doubts
 from runbook.revert.saved.kept_copy import KeptCopy
+from runbook.revert.view.result import undelete_doubts
 from tests.support.deleted_shop import BOOK, CLAIM, SHOP, item_names, key, make_object, terminating, volume
 
 OLD = make_object("Secret", "db", owner=BOOK, data={"password": "old"})

@@ -9,7 +9,6 @@ from runbook.operate.advice.outage import describe_position
 from runbook.operate.registry import procedure_for_plan
 from runbook.operate.view.preview import repair as repair_view
 from runbook.operate.view.progress.tracker import Tracker
-from runbook.operate.view.report.objects import list_objects
 from runbook.operate.view.status_page.content import build_content
 from runbook.operate.view.status_page.server import render_page
 from runbook.plan import check_ids
@@ -19,6 +18,7 @@ from runbook.plan.repairs import repairs_for_journal
 from runbook.plan.run_status import RunStatus
 from runbook.plan.step import RunInputs
 from runbook.revert.preparation import deleted_objects
+from runbook.revert.view.result import list_objects
 from tests.support.deleted_shop import SHOP
 from tests.support.journal_lines import HEADER
 from tests.unit.revert.test_revert import build_plan, change, make_config, mark_revision

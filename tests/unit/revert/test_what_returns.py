@@ -4,11 +4,11 @@ import json
 
 import pytest
 
-from runbook.operate.view.report.aftercare import undelete_shortfalls
 from runbook.plan.step import Result, RunInputs
 from runbook.revert.apply import cluster_objects, managers, source_comparison, work
 from runbook.revert.deletions.reading import ObjectReader
 from runbook.revert.parcel import parcel
+from runbook.revert.view.result import undelete_shortfalls
 from runbook.snapshots.etcd_files.objects.index import Index, WantedKeys
 from tests.support.deleted_shop import (
     BOOK,

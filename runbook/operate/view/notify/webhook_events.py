@@ -16,7 +16,7 @@ from runbook.engine.runs.run_history import Pause, RunHistory
 from runbook.operate.advice.explanation import has_old_data_again
 from runbook.operate.advice.outage import describe_controller_stop
 from runbook.operate.advice.repair_outcome import STILL_DOWN, leaves_cluster_down
-from runbook.plan.repairs import Revert, name_operation
+from runbook.operate.registry import wording_of
 from runbook.plan.run_status import RunStatus
 from runbook.plan.step import Effect
 from runbook.plan.webhook import Webhook
@@ -45,17 +45,6 @@ MESSAGES = {
     "rolled-back": "the run was rolled back: the cluster uses its old data",
 }
 """The message for each event."""
-REPAIR_MESSAGES = {
-    "complete": "the cluster is repaired and verified",
-    "unverified": "the steps of the repair are done, but a check failed",
-    "rolled-back": "the repair was rolled back, apart from any steps that cannot be undone",
-}
-"""The same, where a repair differs."""
-REVERT_MESSAGES = {
-    "complete": "the objects are reverted and verified",
-    "unverified": "the steps of the revert are done, but a check failed",
-    "rolled-back": "the revert was rolled back",
-}
 
 
 @dataclass(frozen=True)
@@ -156,7 +145,9 @@ class EventDetector:
 def _describe_event(event: str, history: RunHistory) -> str:
     messages = dict(MESSAGES)
     if history.repairs:
-        messages |= REVERT_MESSAGES if name_operation(history.header) == Revert.noun else REPAIR_MESSAGES
+        wording = wording_of(history.repairs)
+        messages |= {"complete": wording.success, "rolled-back": wording.undone}
+        messages["unverified"] = f"the steps of the {history.repairs[0].noun} are done, but a check failed"
     if history.is_on_fresh_hosts:
         messages["rolled-back"] = "the new machines were emptied again"
     if history.status == RunStatus.ROLLING_BACK:

@@ -17,29 +17,12 @@ from runbook.operate.view.preview.summary_rows import (
     newer_data_row,
 )
 from runbook.plan import check_ids, note_ids, repair_order
-from runbook.plan.finding import Finding, Severity
+from runbook.plan.finding import Finding
 from runbook.plan.plan import Plan
 from runbook.plan.procedure import Procedure
 from runbook.plan.repairs import Revert
-from runbook.plan.step import Phase, RunInputs
+from runbook.plan.step import RunInputs
 from runbook.snapshots.comparison.count import CountedObjects
-
-PHASES = {
-    Phase.PREPARE: "PREPARE: nothing is stopped yet",
-    Phase.REPAIR: "REPAIR: the steps run one after the other",
-    Phase.VERIFY: "VERIFY: the repaired hosts are checked",
-}
-
-
-def describe_phases(plan: Plan) -> dict[Phase, str]:
-    """Return the heading of each phase."""
-    if not isinstance(plan.repair[0], Revert):
-        return PHASES
-    return PHASES | {
-        Phase.PREPARE: "PREPARE: no object is changed yet",
-        Phase.REPAIR: "REVERT: the steps run one after the other",
-        Phase.VERIFY: "VERIFY: the objects and their workloads are checked",
-    }
 
 
 def list_repairs(plan: Plan) -> list[tuple[str, str]]:
@@ -74,23 +57,6 @@ def describe_kept_files(plan: Plan) -> str:
 def list_steps_without_undo(procedure: Procedure) -> list[str]:
     """Return the titles of the steps that no rollback takes back."""
     return [step.name() for step in procedure.steps if step.remains_after_rollback]
-
-
-def _describe_objects(findings: Sequence[Finding]) -> list[str]:
-    return [
-        finding.saw
-        for finding in findings
-        if finding.severity is Severity.OK and finding.check in (check_ids.UNDELETABLE, check_ids.REVERTIBLE)
-    ]
-
-
-def describe_nothing_to_undelete(plan: Plan, findings: Sequence[Finding]) -> str:
-    """Return the result of an undelete or a revert that has nothing to do."""
-    lines = [
-        *map(printable, _describe_objects(findings)),
-        *finding_text.format_groups(finding_text.group_problems(findings)),
-    ]
-    return "\n".join([*lines, f"Nothing to {plan.repair[0].verb}, so no run was started."])
 
 
 def summarize_stakes(

@@ -10,6 +10,7 @@ from runbook.base.pasting import format_command, without_backticks
 from runbook.base.shell import Script
 from runbook.base.text import columns, duration, plural, printable, visible
 from runbook.operate.outline import CheckOutline, RunOutline, StepOutline, list_questions, outline_run
+from runbook.operate.registry import wording_of
 from runbook.operate.view.preview import addresses, document, fresh_hosts, own_steps, repair
 from runbook.operate.view.preview.follow_up import describe_task, list_follow_up_tasks
 from runbook.operate.view.preview.never_restored import never_restored
@@ -18,7 +19,6 @@ from runbook.operate.view.preview.quoting import ScriptNames, action_line, merge
 from runbook.plan.finding import Finding
 from runbook.plan.ignoring import list_ignored_checks
 from runbook.plan.plan import Plan, RestorePlan
-from runbook.plan.repairs import Revert
 from runbook.plan.services import API_SERVER
 from runbook.plan.step import Action, Command, Effect, Phase, Probe, Scope
 from runbook.plan.webhook import EVENTS, Webhook
@@ -143,7 +143,7 @@ def format_title(outline: RunOutline, checked: PreviewChecks | None) -> str:
     if plan.fresh_hosts:
         purpose = "build a control plane from a snapshot and its bundle"
     elif plan.repair:
-        purpose = "revert objects" if isinstance(plan.repair[0], Revert) else "repair etcd"
+        purpose = wording_of(plan.repair).purpose
     else:
         purpose = "restore etcd from a snapshot"
     if checked and checked.were_hosts_asked:
@@ -154,7 +154,12 @@ def format_title(outline: RunOutline, checked: PreviewChecks | None) -> str:
 def phase_headings(plan: Plan, usual: Mapping[Phase, str]) -> Mapping[Phase, str]:
     """Return the headings of the phases; ``usual`` are those of an ordinary restore."""
     if plan.repair:
-        return repair.describe_phases(plan)
+        wording = wording_of(plan.repair)
+        return {
+            Phase.PREPARE: f"PREPARE: {wording.while_preparing}",
+            Phase.REPAIR: f"{plan.repair[0].noun.upper()}: the steps run one after the other",
+            Phase.VERIFY: f"VERIFY: {wording.while_verifying}",
+        }
     return fresh_hosts.PHASES if plan.fresh_hosts else usual
 
 

@@ -17,10 +17,10 @@ from runbook.hosts.traffic import (
 )
 from runbook.operate.advice import explanation, run_commands
 from runbook.operate.advice.measured_outage import FASTER_NEARBY_HINT
+from runbook.operate.registry import wording_of
 from runbook.operate.view.progress import sentences
 from runbook.operate.view.progress.own_commands import describe_own_command
 from runbook.plan.events import Event
-from runbook.plan.repairs import Revert, name_operation
 from runbook.plan.run_status import UNDER_WAY, RunStatus
 from runbook.snapshots.stores.copying import progress
 
@@ -60,8 +60,8 @@ def describe_phase(tracker: Tracker) -> str:
         return PHASES[RunStatus.PLANNED]
     if tracker.command == "rollback" and not is_over:
         return PHASES[RunStatus.ROLLING_BACK]
-    if history.status == RunStatus.REPAIRING and name_operation(history.header) == Revert.noun:
-        return "reverting"
+    if history.status == RunStatus.REPAIRING:
+        return wording_of(history.repairs).doing
     return PHASES.get(history.status, history.status)
 
 

@@ -25,6 +25,7 @@ from runbook.engine.runs.replay import apply_line
 from runbook.engine.runs.run_history import RunHistory
 from runbook.engine.runs.signing import INTEGRITY_FIELDS
 from runbook.operate.advice import explanation
+from runbook.operate.registry import wording_of
 from runbook.operate.view.notify.undelivered import describe_undelivered
 from runbook.operate.view.progress.rows import (
     MARK_BY_FINAL_STATE,
@@ -48,7 +49,6 @@ from runbook.plan.generation import FIRST_GENERATION, Generation
 from runbook.plan.plan import Plan
 from runbook.plan.procedure import IDLE_STEPS, Procedure
 from runbook.plan.reason import PREPARING_FAILED
-from runbook.plan.repairs import Revert, name_operation
 from runbook.plan.run_status import UNDER_WAY, RunStatus
 from runbook.plan.states import FINISHED, UNEVENTFUL, ProbeVerdict, StepState, judge_answer, parse_journalled_answer
 from runbook.plan.step import Command, Effect, Result, RunInputs, Target
@@ -312,8 +312,7 @@ class Tracker:
         why = entry.why
         if entry.reason:  # a step's own message was printed before
             why = "undoing the preparation" if entry.reason == PREPARING_FAILED else ""
-        is_reverting = entry.to == RunStatus.REPAIRING and name_operation(self.history.header) == Revert.noun
-        status = "reverting" if is_reverting else entry.to
+        status = wording_of(self.history.repairs).doing if entry.to == RunStatus.REPAIRING else entry.to
         return [f"── {status}: {why} ──" if why else f"── {status} ──"]
 
     def _begin(self, entry: HostCommand) -> list[str]:

@@ -24,7 +24,7 @@ from runbook.operate.advice.outage import describe_last_seen
 from runbook.operate.advice.repair_outcome import leaves_cluster_down
 from runbook.operate.advice.run_commands import listing_command
 from runbook.operate.before_the_run import had_no_data, has_no_way_back, was_salvaged
-from runbook.operate.registry import known_checks
+from runbook.operate.registry import extension_of_run, known_checks
 from runbook.operate.view.preview.changed_objects import describe_namespaces
 from runbook.operate.view.preview.follow_up import ClusterAddOns, describe_task, find_api_host, list_follow_up_tasks
 from runbook.operate.view.report import attempts, data_loss, edit_tasks, hazard_tasks, other_ca, webhook_tasks
@@ -33,24 +33,13 @@ from runbook.operate.view.report.lost_work import list_lost_work
 from runbook.plan import check_ids
 from runbook.plan.finding import (
     ADVICE_FOR_LATER,
-    NOT_BACK,
     SETTLED_BY_RESTORE,
-    TASK,
     Finding,
     Severity,
     reference_of_check,
 )
 from runbook.plan.generation import OLD_DATA, generation_tag
 from runbook.plan.hidden_directories import HiddenDirectory
-from runbook.plan.note_ids import (
-    DELETED_TWICE,
-    GITOPS,
-    KEPT_VALUES,
-    LEFT_ALONE_FILE,
-    MEANWHILE,
-    MISTAKE_RETURNS,
-    OTHER_CLUSTER,
-)
 from runbook.plan.plan import Plan
 from runbook.plan.repair_order import nodes_discarding_writes
 from runbook.plan.repairs import advise_client_restart
@@ -72,8 +61,6 @@ CHECKS_SETTLED_BY_RESTORE = {
 """Checks whose warnings only concern the way to the restore. A worker that has stayed away is in the work by hand."""
 INDENT = 15
 """Of the text at the end of a command; the indent is that of ``What it means:``."""
-UNDELETE_ENDED = (RunStatus.COMPLETE, RunStatus.UNVERIFIED)
-_DOUBTS = (OTHER_CLUSTER, DELETED_TWICE, MEANWHILE, MISTAKE_RETURNS, GITOPS, *KEPT_VALUES)
 
 
 def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, str]]:
@@ -86,8 +73,7 @@ def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, 
         return [
             *own_steps.manual_tasks(history, plan),
             *tasks,
-            *_undelete_tasks(history),
-            *_left_alone_tasks(history),
+            *extension_of_run(history).list_tasks(history),
             *_cluster_api_tasks(history),
             *outdated_plans.list_tasks(history, plan),
         ]
@@ -146,14 +132,6 @@ def _format_lost_history(history: RunHistory) -> list[str]:
     )
 
 
-def _format_undelete_problems(history: RunHistory) -> list[str]:
-    lines: list[str] = []
-    for label, findings in (("Source:", undelete_doubts(history)), ("Not as before:", undelete_shortfalls(history))):
-        for number, finding in enumerate(findings):
-            lines += _format_labelled("" if number else label, printable(finding.saw))
-    return lines
-
-
 def _repair_tasks(history: RunHistory, plan: Plan | None) -> Iterator[str]:
     if hosts := _hosts_given_up(history):
         if plan and not plan.is_stacked:
@@ -165,37 +143,6 @@ def _repair_tasks(history: RunHistory, plan: Plan | None) -> Iterator[str]:
             )
             yield f"restart each API server, one at a time: it may have cached the data of {listed(hosts)}; {how}"
         yield advise_client_restart(hosts)
-
-
-def _undelete_tasks(history: RunHistory) -> list[dict[str, str]]:
-    """Return the tasks that an undelete leaves to a person, if it has ended and is not closed.
-
-    Each command is listed once, although the checks may have run twice. The last note comes first, because the objects
-    must be back before Helm is told of them.
-    """
-    if history.status not in UNDELETE_ENDED or history.closed:
-        return []
-    tasks = {}
-    for finding in history.findings:
-        match finding.data.get(TASK):
-            case [str(why), str(command)]:
-                tasks[command or why] = {"why": printable(why), "on": "", "command": printable(command), "when": ""}
-    return list(reversed(tasks.values()))
-
-
-def _left_alone_tasks(history: RunHistory) -> list[dict[str, str]]:
-    """Return the task that names the objects which the rollback of a revert has not put back."""
-    if history.status != RunStatus.ROLLED_BACK or not history.repairs:
-        return []
-    commands = attempts.read_activity(history.lines).commands
-    listings = [command for command in commands if command.action.endswith(f"/{LEFT_ALONE_FILE}") and command.code == 0]
-    if not (listings and listings[-1].output):
-        return []
-    why = (
-        "check these objects, which have changed since the revert, so the rollback has left them as they are: "
-        f"{printable(listings[-1].output)}"
-    )
-    return [{"id": "changed-since-revert", "why": why, "on": "", "command": "", "when": ""}]
 
 
 def _salvage_notes(history: RunHistory, *ids: str) -> list[Mapping[str, Any]]:
@@ -397,7 +344,7 @@ def _format_tasks(history: RunHistory, plan: Plan | None) -> list[str]:
 def format_loss(history: RunHistory, plan: Plan | None) -> list[str]:
     """Return the lines about the loss, which come last."""
     if not has_restored(history):
-        return [*_format_lost_history(history), *_format_undelete_problems(history)]
+        return [*_format_lost_history(history), *extension_of_run(history).format_remainder(history)]
     lost = data_loss.find_run_loss(history)
     lines = _format_labelled(
         "You lost:", "; ".join(filter(None, (describe_loss(lost), _describe_kept_data(history, plan))))
@@ -487,20 +434,3 @@ def list_verified(history: RunHistory) -> list[str]:
         if finding.check in checks and finding.check not in doubted and (words := checks[finding.check].proves):
             hosts.setdefault((words, finding.saw), []).append(finding.host)
     return list(dict.fromkeys(words.format(saw=saw, hosts=listed(on), data=data) for (words, saw), on in hosts.items()))
-
-
-def undelete_shortfalls(history: RunHistory) -> list[Finding]:
-    """Return the findings that name objects which are missing or differ, once the run has ended."""
-    return (
-        [finding for finding in history.findings if finding.data.get(NOT_BACK)]
-        if history.status in UNDELETE_ENDED
-        else []
-    )
-
-
-def undelete_doubts(history: RunHistory) -> list[Finding]:
-    """Return the warnings that the objects may be the wrong ones. With ``--yes``, nobody has read them."""
-    findings = history.findings if history.status in UNDELETE_ENDED else []
-    return list(
-        {finding.saw: finding for finding in findings if finding.do and finding.data.get("about") in _DOUBTS}.values()
-    )

@@ -18,7 +18,7 @@ from runbook.operate.advice.host_facts import NOT_FOUND
 from runbook.operate.advice.outage import describe_position
 from runbook.operate.advice.repair_outcome import leaves_cluster_down
 from runbook.operate.before_the_run import had_no_data, was_salvaged
-from runbook.operate.registry import procedure_of_run
+from runbook.operate.registry import extension_of_run, procedure_of_run
 from runbook.operate.view.preview.never_restored import never_restored
 from runbook.operate.view.progress.tracker import Tracker
 from runbook.operate.view.report.aftercare import list_manual_tasks, list_open_warnings
@@ -26,7 +26,6 @@ from runbook.operate.view.report.attempts import Attempt, CommandRecord, read_ac
 from runbook.operate.view.report.confirmed import find_confirmed_summary
 from runbook.operate.view.report.data_loss import find_run_loss, read_lost_objects
 from runbook.operate.view.report.markdown import render_report
-from runbook.operate.view.report.objects import list_objects
 from runbook.plan import data_directories
 from runbook.plan.events import Event
 from runbook.plan.generation import generation_tag
@@ -98,7 +97,7 @@ def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | Non
             "notes": explanation.describe_builds(history),
         },
         "operation": name_operation(history.header),
-        **({"objects": objects} if (objects := list_objects(history)) else {}),
+        **({"objects": objects} if (objects := extension_of_run(history).list_objects(history)) else {}),
         "began": lines[0]["at"] if lines else "",
         "ended": lines[-1]["at"] if lines else "",
         "outage_seconds": history.outage_seconds(),

@@ -16,19 +16,19 @@ lazy from jinja2 import Environment, FunctionLoader, StrictUndefined
 lazy from markupsafe import Markup
 
 from runbook.base.text import duration, format_timestamp, printable
+from runbook.operate.registry import wording_of
 from runbook.operate.view.preview.changed_objects import list_namespaces
 from runbook.operate.view.preview.follow_up import describe_task
 from runbook.operate.view.report import loss_text
 from runbook.operate.view.report.chart import build_chart
 from runbook.operate.view.report.markdown import list_details
-from runbook.plan.repairs import Revert, name_operation
+from runbook.plan.repairs import repairs_in_header
 from runbook.plan.run_status import RunStatus
 
 TITLES = {
     RunStatus.PLANNED: "Not started",
     RunStatus.PREPARING: "In progress: preparing",
     RunStatus.OUTAGE: "In progress: the control plane is stopped",
-    RunStatus.REPAIRING: "In progress: repairing",
     RunStatus.VERIFYING: "In progress: verifying the restored cluster",
     RunStatus.COMPLETE: "Restored and verified",
     RunStatus.UNVERIFIED: "Restored, but not verified",
@@ -38,20 +38,6 @@ TITLES = {
     RunStatus.STUCK: "The rollback is stuck",
 }
 """The result in a few words, by the run's state."""
-REPAIR_TITLES = {
-    RunStatus.VERIFYING: "In progress: verifying the repair",
-    RunStatus.COMPLETE: "Repaired and verified",
-    RunStatus.UNVERIFIED: "Repaired, but not verified",
-    RunStatus.ROLLED_BACK: "The repair was rolled back",
-}
-"""The same, where a repair differs."""
-REVERT_TITLES = {
-    RunStatus.REPAIRING: "In progress: reverting",
-    RunStatus.VERIFYING: "In progress: verifying the revert",
-    RunStatus.COMPLETE: "Reverted and verified",
-    RunStatus.UNVERIFIED: "Reverted, but not verified",
-    RunStatus.ROLLED_BACK: "The revert was rolled back",
-}
 QUOTED = re.compile(r"`([^`]+)`")
 """A command or a name within a sentence."""
 GOOD_STATES = (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
@@ -160,9 +146,18 @@ def title(report: Mapping[str, Any]) -> str:
         return "In progress: the API is back"
     if outcome["state"] == RunStatus.HALTED and report["outages"] and not report["outages"][-1]["to"]:
         return "Halted: the Kubernetes API is down"
-    if name_operation(report["header"]) == Revert.noun:
-        return (TITLES | REVERT_TITLES)[outcome["state"]]
-    return (TITLES | REPAIR_TITLES if "repair" in report["header"] else TITLES)[outcome["state"]]
+    entries = repairs_in_header(report["header"])
+    if not entries:
+        return TITLES[outcome["state"]]
+    wording = wording_of(entries)
+    own_titles = {
+        RunStatus.REPAIRING: f"In progress: {wording.doing}",
+        RunStatus.VERIFYING: f"In progress: verifying the {entries[0].noun}",
+        RunStatus.COMPLETE: f"{wording.done.capitalize()} and verified",
+        RunStatus.UNVERIFIED: f"{wording.done.capitalize()}, but not verified",
+        RunStatus.ROLLED_BACK: f"The {entries[0].noun} was rolled back",
+    }
+    return (TITLES | own_titles)[outcome["state"]]
 
 
 def result_class(report: Mapping[str, Any]) -> str:

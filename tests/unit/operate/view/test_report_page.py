@@ -197,7 +197,7 @@ def test_the_page_needs_nothing_else_and_its_policy_allows_nothing_else(runs: di
 
 
 def test_each_state_has_a_title() -> None:
-    assert set(html.TITLES) == set(RUN_STATES)
+    assert set(html.TITLES) == set(RUN_STATES) - {"repairing"}  # each kind of repair has its own word for that
 
 
 def test_a_journal_without_a_line_has_a_page() -> None:
