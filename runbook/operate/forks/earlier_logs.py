@@ -10,6 +10,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from typing import Any
 from urllib.parse import quote
 
 from runbook.base.errors import Refused
@@ -22,14 +23,20 @@ from runbook.plan.fork import CLOCK_TOLERANCE, Forks
 from runbook.plan.generation import BUMP_UNIT
 from runbook.plan.plan import RestorePlan
 from runbook.plan.step import RunInputs, Target
+from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
 from runbook.snapshots.etcd_files.wal.entries import Entries
+from runbook.snapshots.members.followed.as_copies import backup_of
 from runbook.snapshots.members.followed.restoring import BaseSnapshot, StoredLog
 from runbook.snapshots.members.recovery.change_log import LOOK_BACK_SECONDS, RELATED_SECONDS, ChangeLog, Restore
 from runbook.snapshots.members.recovery.disks import Disk, HostDisk, open_host_disks
 from runbook.snapshots.members.recovery.history import LoggedWrites, read_newest_log
 from runbook.snapshots.members.recovery.kept_history import find_old_data
+from runbook.snapshots.members.recovery.keyspace import list_last_revisions
 from runbook.snapshots.members.recovery.moment import rfc3339
+from runbook.snapshots.members.recovery.rebuild import open_database, refusing_damage
 from runbook.snapshots.sources import selection
+from runbook.snapshots.sources.opening.flaws import Use
+from runbook.snapshots.sources.opening.opener import Download, open_snapshot
 from runbook.snapshots.stores import catalogue
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.sealing import Unsealable
@@ -46,6 +53,7 @@ _LONGEST_OUTAGE = 3600
 """Seconds. A log whose first Lease renewal is later than this after the last known swap is from a further restore."""
 _MAX_UNDATED_EVENTS = 10_000
 """So many changes are searched for the first Lease renewal."""
+_NOT_READ = (SnapshotUnavailable, StoreTrouble, Unsealable, OSError)
 
 
 @dataclass
@@ -61,6 +69,8 @@ class LogSearch:
     problems: list[str] = field(default_factory=list)
     member: str = ""
     """The member whose log was read."""
+    _bases: dict[str, BaseSnapshot] = field(default_factory=dict)
+    """The snapshots of the shipped logs that were read, by the source of each log."""
 
     def open_logs(self) -> list[ChangeLog]:
         """Return one log for each history that is needed, oldest first. The last one is a member's. Raises Refused."""
@@ -76,7 +86,7 @@ class LogSearch:
         current = self._open_disk(f"the log of {disk.name}", disk)
         if disk.log and disk.log.restored:
             return [current] if self._reaches_back(current) else self._add_logs_before_restores(current, disks)
-        if current.first_revision <= _FIRST_REVISION or self._reaches_back(current, with_look_back=True):
+        if current.first_revision <= _FIRST_REVISION or self._is_enough(current):
             return [current]
         if self._has_limit:
             return self._add_purged_log(current)
@@ -123,14 +133,53 @@ class LogSearch:
     def _has_limit(self) -> bool:
         return bool(self.since or self.revision)
 
-    def _reaches_back(self, log: ChangeLog, *, with_look_back: bool = False) -> bool:
-        """Return True if a log has the wanted revision or time, and on request also shows how its changes began."""
-        if not 0 < log.first_revision <= self.revision:
-            return 0 < log.begins_at <= self.since - (LOOK_BACK_SECONDS if with_look_back else 0)
-        if not with_look_back:
-            return True
-        written_at = next((event.time for event in log.events() if event.revision >= self.revision), 0)
-        return not written_at or log.begins_at <= written_at - RELATED_SECONDS - LOOK_BACK_SECONDS
+    def _reaches_back(self, log: ChangeLog) -> bool:
+        return 0 < log.first_revision <= self.revision or 0 < log.begins_at <= self.since
+
+    def _is_enough(self, log: ChangeLog) -> bool:
+        """Return True if a log also shows how the wanted changes began. A revert needs exact revisions too."""
+        if not self.revision:
+            return 0 < log.begins_at <= self.since - LOOK_BACK_SECONDS
+        if not self._reaches_back(log):
+            return False
+        written_at = self._find_wanted_time(log)
+        has_beginnings = not written_at or log.begins_at <= written_at - RELATED_SECONDS - LOOK_BACK_SECONDS
+        return has_beginnings and (log.is_shipped or not self._has_estimates(log))
+
+    def _find_wanted_time(self, log: ChangeLog) -> int:
+        return next((event.time for event in log.events() if event.revision >= self.revision), 0)
+
+    def _has_estimates(self, log: ChangeLog) -> bool:
+        """Return True if the revision of a wanted write is only an estimate."""
+        first, last = self.since, math.inf
+        if self.revision:
+            written_at = self._find_wanted_time(log)
+            first, last = written_at - RELATED_SECONDS, written_at + RELATED_SECONDS
+        estimated = (event for event in log.events() if not event.exact and first <= event.time <= last)
+        return any(not event.key.startswith(CONSTANTLY_WRITTEN_KEYS) for event in estimated)
+
+    def _make_exact(self, log: ChangeLog) -> ChangeLog:
+        """Settle a shipped log's guesses with its snapshot, which shows whether each key's first request succeeded.
+
+        The snapshot is downloaded only if a wanted revision would otherwise be an estimate.
+        """
+        base = self._bases.get(log.parts[0].source)
+        if not (base and self._has_estimates(log)):
+            return log
+        try:
+            download = Download(self._load_identities(base))
+            with (
+                open_snapshot(backup_of(base.store, base.sidecar), Use.IDENTIFY, download=download) as opened,
+                opened.path.open("rb") as file,
+                refusing_damage(),
+            ):
+                writes = log.writes.with_base(list_last_revisions(open_database(file)))
+        except (Refused, *_NOT_READ) as error:
+            why = error.message if isinstance(error, Refused) else str(error)
+            self.problems.append(f"Some revisions are estimates, because {base.sidecar.name} could not be read: {why}.")
+            return log
+        self.stack.callback(writes.close)
+        return replace(log, writes=writes)
 
     def _add_shipped_logs(
         self, later: Sequence[ChangeLog], began: int, bases: Sequence[BaseSnapshot], limit: int
@@ -147,14 +196,14 @@ class LogSearch:
             was_lost = oldest is not None and _has_started_anew(oldest, base)
             if oldest and not was_lost and _has_first_write(oldest, base):
                 continue
-            is_whole = oldest and oldest.begins_at <= began + CLOCK_TOLERANCE and not was_lost
-            if is_whole or (oldest and self._reaches_back(oldest, with_look_back=not was_lost)):
+            is_whole = oldest and 0 < oldest.begins_at <= began + CLOCK_TOLERANCE and not was_lost
+            if is_whole or (oldest and (self._reaches_back(oldest) if was_lost else self._is_enough(oldest))):
                 break
             up_to = oldest.writes.first_entry if oldest and not was_lost else math.inf
             if not (shipped := self._open_shipped_log(base, up_to)):
                 break
             logs[-1:] = self._join(oldest, shipped, was_lost=was_lost) if oldest else [shipped]
-        return logs
+        return list(map(self._make_exact, logs))
 
     def _join(self, later: ChangeLog, shipped: ChangeLog, *, was_lost: bool) -> list[ChangeLog]:
         """Return one log if ``later`` continues the shipped log, and otherwise both, newest first."""
@@ -200,15 +249,17 @@ class LogSearch:
             return [], known
         return [base for base in bases if base.segments], known
 
-    def _open_shipped_log(self, base: BaseSnapshot, up_to: float) -> ChangeLog | None:
+    def _load_identities(self, base: BaseSnapshot) -> Sequence[Any]:
         source = self.plan.snapshot.base or self.plan.snapshot
+        selected = selection.SelectedSnapshot(base.sidecar.name, base.sidecar)
+        return load_keys_if_encrypted(source, selected, f"{base.store.url}/{base.sidecar.name}").identities
+
+    def _open_shipped_log(self, base: BaseSnapshot, up_to: float) -> ChangeLog | None:
         sidecar = base.sidecar
         entries = self.stack.enter_context(contextlib.closing(Entries()))
         try:
-            selected = selection.SelectedSnapshot(sidecar.name, sidecar)
-            keys = load_keys_if_encrypted(source, selected, f"{base.store.url}/{sidecar.name}")
-            fault = StoredLog(base, keys.identities).load_without_snapshot(entries, up_to)
-        except (SnapshotUnavailable, StoreTrouble, Unsealable, OSError) as error:
+            fault = StoredLog(base, self._load_identities(base)).load_without_snapshot(entries, up_to)
+        except _NOT_READ as error:
             self.problems.append(f"The shipped log of {sidecar.name} could not be read: {error}.")
             return None
         if fault:
@@ -217,6 +268,7 @@ class LogSearch:
         writes = LoggedWrites.after_snapshot(sidecar.revision, entries, [node.name for node in self.plan.members])
         self.stack.callback(writes.close)
         url = f"{base.store.url}?latest&name={sidecar.name}"
+        self._bases[url] = base
         return ChangeLog(
             f"the shipped log of {sidecar.name}", writes, taken, sidecar.revision + 1, url, is_shipped=True
         )

@@ -1,5 +1,7 @@
-"""`until=` brings a backup forward with its shipped log, and then with the log of a real etcd member."""
+"""The log of a real etcd member continues a backup and its shipped log, for `until=` and for `history`."""
 
+import base64
+import contextlib
 import json
 import shutil
 import time
@@ -9,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import Refused
+from runbook.operate.forks import earlier_logs
 from runbook.operate.snapshots import recovered_snapshot
 from runbook.snapshots.etcd_files.wal.entries import Entries
 from runbook.snapshots.etcd_files.wal.records import RaftEntry
@@ -20,6 +23,7 @@ from tests.support.members import Member, cluster, disks_of
 
 pytestmark = pytest.mark.slow
 KEY, BEFORE_DELETION = "/registry/configmaps/shop/a", "before-delete:configmap/shop/a"
+OTHER_KEY = "/registry/configmaps/shop/b"
 
 
 @pytest.fixture
@@ -40,6 +44,13 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FollowedSt
 def renew_lease(etcd: Member, seconds: int) -> int:
     renewal = json.dumps({"spec": {"renewTime": rfc3339(seconds)}})
     return etcd.put("/registry/leases/kube-system/kube-scheduler", renewal)
+
+
+def put_if(etcd: Member, key: str, revision: int) -> bool:
+    """Write a key as an API server does: only if it still has this revision."""
+    encoded = base64.b64encode(key.encode()).decode()
+    compare = {"key": encoded, "target": "MOD", "mod_revision": revision}
+    return bool(etcd.call("kv/txn", compare=[compare], success=[{"requestPut": {"key": encoded}}]).get("succeeded"))
 
 
 def delete_again(etcd: Member, at: int) -> int:
@@ -103,3 +114,21 @@ def test_if_no_source_has_the_moment_the_refusal_prints_the_history_command(site
         site.build("latest&until=9999")
     assert refused.value.reference == "moment-outside-window"
     assert [step.command for step in refused.value.next] == ["runbook history plan.yaml"]
+
+
+def test_the_snapshot_decides_a_failed_creation_in_a_purged_log(tmp_path: Path, monkeypatch) -> None:
+    with cluster() as (etcd,), contextlib.ExitStack() as stack:
+        created = etcd.put(KEY)
+        other = etcd.put(OTHER_KEY)
+        site = FollowedStore(tmp_path, [etcd])
+        follower = site.follow()
+        assert not put_if(etcd, KEY, 0)
+        assert put_if(etcd, OTHER_KEY, other)
+        follower.run_round()
+        assert put_if(etcd, KEY, created)
+        etcd.snapshot()  # commits the database
+        lose_start_of_log(monkeypatch, follower.chain.head.last + 1)
+        monkeypatch.setattr(earlier_logs, "open_host_disks", lambda *_: disks_of([etcd]))
+        (log,) = earlier_logs.LogSearch(site.plan("latest").as_restore, 0, stack, revision=other + 1).open_logs()
+        writes = [(event.key.decode(), event.revision, event.exact) for event in log.events()]
+    assert writes == [(OTHER_KEY, other + 1, True), (KEY, other + 2, True)]

@@ -72,7 +72,8 @@ class LoggedWrites:
     """The writes in a log up to the entry ``last``. They can be listed repeatedly, and their values are read on demand.
 
     ``known_revisions`` has the revision after some of the entries, by their index. ``members`` has the names of
-    etcd's members, for the :class:`LogClock`.
+    etcd's members, for the :class:`LogClock`. ``base`` has the last revision of each key before the first entry, if
+    that is known.
     """
 
     def __init__(
@@ -81,11 +82,13 @@ class LoggedWrites:
         last: int,
         known_revisions: Mapping[int, int],
         members: Collection[str] = (),
+        base: Mapping[bytes, int] | None = None,
     ) -> None:
         self._entries = entries
         self._last = last
         self._known_revisions = known_revisions
         self._members = members
+        self._base = base
         self._stack = contextlib.ExitStack()
 
     @classmethod
@@ -125,6 +128,10 @@ class LoggedWrites:
             {*earlier._members, *self._members},
         )
 
+    def with_base(self, base: Mapping[bytes, int]) -> LoggedWrites:
+        """Return the same log without the guesses about each key's first request."""
+        return LoggedWrites(self._entries, self._last, self._known_revisions, self._members, base)
+
     def __iter__(self) -> Iterator[LogEvent]:
         return _number_events(self._db)
 
@@ -144,7 +151,7 @@ class LoggedWrites:
     def _db(self) -> sqlite3.Connection:
         db = self._stack.enter_context(contextlib.closing(sqlite3.connect("")))  # an unnamed temporary file
         db.executescript(_TABLES)
-        tracker = _Tracker(db, LogClock(self._members))
+        tracker = _Tracker(db, LogClock(self._members), self._base)
         before_first = (self._entries.first - 1, b"")
         for index, data in itertools.chain([before_first], self._entries.between(0, self._last)):
             tracker.entry = index
@@ -268,9 +275,10 @@ _UNKNOWN_KEY = _KeyState()
 class _Tracker:
     """What the requests so far show about each key."""
 
-    def __init__(self, db: sqlite3.Connection, clock: LogClock) -> None:
+    def __init__(self, db: sqlite3.Connection, clock: LogClock, base: Mapping[bytes, int] | None = None) -> None:
         self.db = db
         self.clock = clock
+        self.base = base
         self.entry = self.writes = self.guesses = 0
         self.guessed = False
         self.granted: set[int] = set()
@@ -346,6 +354,8 @@ class _Tracker:
             number = min(compare.get(pb.OPERANDS + target, 0), _HIGHEST)
             self.compared[key] = (target, number)
             alive, seen, write, guesses, _, _ = self._look_up_key(key)
+            if alive is None and self.base is not None and target == pb.BY_CHANGE:
+                return number == self.base.get(key, 0)
             if 0 < number <= seen and target != pb.BY_CREATION:
                 return False
             if alive is not None and not number and (write != _GUESSED or not seen):

@@ -84,6 +84,15 @@ class KeyState(NamedTuple):
     lease: int = 0
 
 
+def list_last_revisions(database: Database) -> dict[bytes, int]:
+    """Return the revision of each key's last write; 0 for a key that was deleted. Raises NotBolt and IndexError."""
+    revisions: dict[bytes, int] = {}
+    for name, stored, _, _ in database.newest_first(b"key", MAX_RECORD_BYTES):
+        change = KeyChange(name, stored)
+        revisions.setdefault(change.key, 0 if change.deletes else change.revision)
+    return revisions
+
+
 class Keyspace:
     """A verified database and the changes after it, which go to ``spool``. Raises NotBolt, IndexError and ValueError.
 
