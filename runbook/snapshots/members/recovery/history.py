@@ -149,7 +149,8 @@ class LoggedWrites:
 
     @cached_property
     def _db(self) -> sqlite3.Connection:
-        db = self._stack.enter_context(contextlib.closing(sqlite3.connect("")))  # an unnamed temporary file
+        # This is an unnamed temporary file. A search reads the log in a thread, and the main thread closes it.
+        db = self._stack.enter_context(contextlib.closing(sqlite3.connect("", check_same_thread=False)))
         db.executescript(_TABLES)
         tracker = _Tracker(db, LogClock(self._members), self._base)
         before_first = (self._entries.first - 1, b"")
