@@ -22,6 +22,8 @@ UNATTRIBUTED = "unattributed"
 UNDECIDED = "unattributed-changes"
 HELM_TASK = "helm-task"
 DELETED_PODS = "deleted-pods"
+STALE_PODS = "stale-pods"
+CUSTOM_ROLLOUTS = "custom-rollouts"
 GITOPS = "gitops"
 MISTAKE_RETURNS = "mistake-returns"
 
@@ -30,6 +32,8 @@ TASKS = (
     BARE_BACKUP,
     HELM_TASK,
     NEW_WITH_DATA,
+    STALE_PODS,
+    CUSTOM_ROLLOUTS,
 )
 """The result of the run repeats these notes as work by hand, although they have no command."""
 

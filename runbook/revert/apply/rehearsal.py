@@ -45,7 +45,7 @@ class Rehearsal:
 
 def rehearse(packed: bytes, cluster: ClusterObjects, ask: cluster_objects.Ask, target: Target) -> Rehearsal:
     """Test the parcel's updates and creations. ``cluster`` has the items to create. Raises ParseError."""
-    all_updates = list(updates.read_updates(packed))
+    all_updates = [update for update in updates.read_updates(packed) if not update.restart_sources]
     definitions = [update.request for update in all_updates if update.id.kind == DEFINITION]
     # The dry run would judge a custom resource by the definition that the revert replaces.
     redefined = {f"{body['spec']['names']['kind']}.{body['spec']['group']}" for body in definitions}

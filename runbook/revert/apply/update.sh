@@ -72,9 +72,10 @@ for wave in $(must cut -f 1 update.open | must uniq); do
   send "$tag" 100 "$@" replace --validate=false --field-manager=runbook -o "$printed"'{@}{"\tend\n"}'
   awk -F '\t' -v wave="$wave" '$1 == wave && $2 == "inside" { print $3 FS $4 FS $5 }' update.open >update.wave || exit
   send "$tag" 2 replace_each "$@" replace
-  [ -n "$list" ] && grep -q -F '(Conflict)' update.refusals || continue
-  list_busy >update.wave || exit
-  send "$tag" 2 patch_each "$@" patch --type=json --field-manager=runbook -o "$printed"'{@}{"\tend\tinside\n"}'
+  if [ -n "$list" ] && grep -q -F '(Conflict)' update.refusals; then
+    list_busy >update.wave || exit
+    send "$tag" 2 patch_each "$@" patch --type=json --field-manager=runbook -o "$printed"'{@}{"\tend\tinside\n"}'
+  fi
 done
 # `replace` cannot set kubectl's last applied configuration, without which the next `apply` would remove no field.
 if [ -z "$list" ] || [ -s "$list" ] || [ "$tag" = put-back ]; then

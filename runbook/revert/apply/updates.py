@@ -1,7 +1,7 @@
 """Which updates of a revert are left to do or to undo, from a look at the objects. Pure."""
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cached_property
@@ -19,6 +19,12 @@ from runbook.revert.parcel.item import ObjectId, id_of, last_applied, with_last_
 from runbook.revert.parcel.parcel import INSIDE, NEXT_PAGE, PUT_BACK, REVERT, ObjectForm, compact_json
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
+
+LATER = "later"
+"""In the place of a successor: this workload's new pods must find the reverted values. So its update is sent from a
+list of work, where the patch for a busy ConfigMap or Secret comes before it."""
+_RESTART = "restart"
+"""In the same place, for an update that only restarts pods. The names of the objects that it waits for follow."""
 
 
 class UpdateState(Enum):
@@ -53,6 +59,8 @@ class Update:
     lines: dict[str, _Line] = field(default_factory=dict, repr=False)
     awaited: str = ""
     """For a Helm record: the word of the revision that supersedes it, as long as the run has not created that."""
+    restart_sources: list[str] = field(default_factory=list)
+    """For an update that only restarts pods: the ConfigMaps and Secrets that must be reverted first."""
 
     @property
     def id(self) -> ObjectId:
@@ -117,6 +125,11 @@ class Update:
         return marks.is_pending(body) and not field_at(body, LAST_APPLIED)
 
 
+def format_restart_wait(sources: Iterable[ObjectId]) -> str:
+    """Return what takes the place of a successor for an update that only restarts the readers of these objects."""
+    return " ".join((_RESTART, *sorted(map(str, sources))))
+
+
 def read_updates(packed: bytes) -> Iterator[Update]:
     """Yield the updates of a parcel, one at a time."""
     for both_versions in batched(parcel.read_update_lines(packed), 2, strict=True):
@@ -148,7 +161,10 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
         update.written = written.get(update.word, {})
         update.live = live.get(update.id, {})
         successor = update.lines[REVERT].successor
-        update.awaited = "" if successor in created else successor
+        if successor.startswith(f"{_RESTART} "):
+            update.restart_sources = successor.split()[1:]
+        elif successor != LATER and successor not in created:
+            update.awaited = successor
     return list(updates.values())
 
 
@@ -173,7 +189,8 @@ def parse_live_objects(text: str) -> Mapping[ObjectId, Json]:
 
 def format_work(look: str) -> str:
     """Return the list for ``update.sh``, with a new request for each object that is no conflict."""
-    pending = select_pending(parse_updates(look.split("\n")))
+    open_updates = parse_updates(look.split("\n"))
+    pending = [*select_pending(open_updates), *_select_due_restarts(open_updates)]
     return "".join(_format_lines(REVERT, update, update.renewal.request) for update in pending)
 
 
@@ -184,6 +201,8 @@ def format_helm_work(look: str, *, partial: bool) -> str:
     revisions = {}
     blocked_releases: set[helm.Release | None] = set()
     for update in unfinished:
+        if update.restart_sources:
+            continue
         if not update.awaited:
             blocked_releases.update(map(helm.release_of_object, (update.request, update.replaced)))
         elif update.find_state() is UpdateState.PENDING:
@@ -194,8 +213,16 @@ def format_helm_work(look: str, *, partial: bool) -> str:
 
 
 def select_pending(updates: Iterable[Update]) -> Iterator[Update]:
-    """Yield the updates that are to be sent now."""
-    return (update for update in updates if not update.awaited and update.find_state() is UpdateState.PENDING)
+    """Yield the updates that are to be sent now. A restart is not among them, because a task can take its place."""
+    ordinary = (update for update in updates if not (update.awaited or update.restart_sources))
+    return (update for update in ordinary if update.find_state() is UpdateState.PENDING)
+
+
+def _select_due_restarts(updates: Sequence[Update]) -> Iterator[Update]:
+    """Yield the restarts whose values are all reverted. Any earlier restart would give more pods the bad values."""
+    unfinished = {str(update.id) for update in updates if update.find_state() is not UpdateState.DONE}
+    due = (update for update in updates if update.restart_sources and unfinished.isdisjoint(update.restart_sources))
+    return (update for update in due if update.find_state() is UpdateState.PENDING)
 
 
 def format_undo_work(look: str) -> str:

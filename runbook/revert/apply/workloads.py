@@ -6,9 +6,10 @@ is ``processReplica`` in Kubernetes' pkg/controller/statefulset/stateful_set_con
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from runbook.base.pasting import format_command
 from runbook.hosts.commands import read_only_command
 from runbook.hosts.programs.commands import path_in_run_dir
 from runbook.plan.step import Command, Target
@@ -46,16 +47,29 @@ class StuckPod(NamedTuple):
     @property
     def has_ephemeral_claim(self) -> bool:
         """True if deleting the pod erases a volume."""
-        return _has_ephemeral_claim(self.pod)
+        return has_ephemeral_claim(self.pod)
 
 
 def note_update(item: ParcelItem, *, before: Json, request: Json, now: Json) -> None:
     """Note what the verification needs to know of an updated object. ``before`` is from before the mistake."""
     item.available = count_available(item.id.kind, before)
-    if item.id.kind in ROLLING_KINDS and field_at(request, _TEMPLATE) != field_at(now, _TEMPLATE):
+    if item.id.kind in ROLLING_KINDS and has_other_template(request, now):
         item.replaces_pods = True
         revisions = (field_at(before, ("status", name)) for name in ("currentRevision", "updateRevision"))
         item.earlier_revisions = sorted(set(filter(None, revisions)))
+
+
+def has_other_template(first: Json, second: Json) -> bool:
+    """Return True if two versions of a workload differ in their pod template."""
+    return bool(field_at(first, _TEMPLATE) != field_at(second, _TEMPLATE))
+
+
+def format_restart(names: Iterable[ObjectId]) -> str:
+    """Return the command that restarts these workloads."""
+    return " && ".join(
+        format_command(t"kubectl rollout restart {kind.partition('.')[0].lower()}/{name} -n {namespace}")
+        for kind, namespace, name in names
+    )
 
 
 def is_observed(live: LiveObject) -> bool:
@@ -126,7 +140,7 @@ def find_stuck_pods(view: ClusterObjects) -> Iterator[StuckPod]:
                 is_blocking_mistake = revision in item.mistaken_revisions and _is_awaited_forever(
                     stateful_set, position
                 )
-                yield StuckPod(pod, is_blocking_mistake and not _has_ephemeral_claim(pod))
+                yield StuckPod(pod, is_blocking_mistake and not has_ephemeral_claim(pod))
 
 
 def observation_changes(view: ClusterObjects) -> Iterator[work.ScriptChange]:
@@ -169,5 +183,6 @@ def _is_awaited_forever(stateful_set: LiveObject, position: int) -> bool:
     return is_rolling and is_ordered and position >= partition
 
 
-def _has_ephemeral_claim(pod: LiveObject) -> bool:
+def has_ephemeral_claim(pod: LiveObject) -> bool:
+    """Return True if Kubernetes erases a volume together with this pod."""
     return any("ephemeral" in volume for volume in pod.get("spec.volumes") or ())

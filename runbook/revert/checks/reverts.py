@@ -123,8 +123,11 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
             return
         summary = parcel.read_summary(plan.deleted_objects)
         yield self.ok("", f"{plural(result.update_count, 'object')} to update", {"about": note_ids.CHANGES, **summary})
-        if rolling := list_briefly(item.id for item in changed if item.replaces_pods):
+        if rolling := list_briefly(item.id for item in changed if item.replaces_pods and not item.is_restarted):
             yield self.ok("", f"these workloads roll their pods out again: {rolling}")
+        if restarted := [item.id for item in changed if item.is_restarted]:
+            saw = f"the run restarts these Deployments, whose pods keep a reverted value: {list_briefly(restarted)}"
+            yield self.ok("", saw, _list_names("restarts", restarted))
         if stateful := list_briefly(item.id for item in changed if item.may_have_stuck_pods):
             yield self.ok("", f"the run deletes the unready pods of {stateful} that have the mistake's template")
         heading = "these conflicts are left alone, because they have changed again"
@@ -165,6 +168,9 @@ class _Outcome(Enum):
     DIFFERS = auto()
     NOT_SUPERSEDED = auto()
     """It is a Helm record, and its release has not got a new revision."""
+    RESTARTED = auto()
+    NOT_RESTARTED = auto()
+    """These two are for a Deployment that has no field to revert."""
 
 
 @dataclass(frozen=True)
@@ -264,9 +270,20 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
                 yield with_names(report("", f"{saw}: {list_briefly(names)}", do), names)
         for saw, do, command in (item.task_without_revision for item in outcomes.of(_Outcome.NOT_SUPERSEDED)):
             yield self.warns("", saw, f"{do}: {command}", {TASK: [f"{saw}; {do}", command]})
+        yield from self._report_restarts(outcomes)
         if pods := outcomes.deleted_pods:
             saw = f"this run has deleted these unready pods, which had the mistake's template: {list_briefly(pods)}"
             yield self.ok("", saw, _list_names(note_ids.DELETED_PODS, pods))
+
+    def _report_restarts(self, outcomes: _Outcomes) -> Iterator[Finding]:
+        written = outcomes.of(_Outcome.REVERTED, _Outcome.UNMANAGED, _Outcome.RESTARTED)
+        if names := [item.id for item in written if item.is_restarted]:
+            yield self.ok("", f"this run has restarted {list_briefly(names)}", _list_names("restarted", names))
+        if names := [item.id for item in outcomes.of(_Outcome.NOT_RESTARTED)]:
+            saw = f"the run could not restart {list_briefly(names)}, whose pods may keep values of the mistake"
+            do = "restart them once their ConfigMaps and Secrets are right"
+            command = workloads.format_restart(names)
+            yield self.warns("", saw, f"{do}: {command}", {TASK: [f"{saw}; {do}", command]})
 
 
 def _with_conflicting_fields(item: ParcelItem, unwritten: updates.Update | None) -> ParcelItem:
@@ -277,6 +294,9 @@ def _with_conflicting_fields(item: ParcelItem, unwritten: updates.Update | None)
 
 
 def _find_outcome(item: ParcelItem, live: Json, unwritten: updates.Update | None) -> _Outcome:
+    if item.is_only_restarted:
+        is_open = unwritten and unwritten.find_state() is not updates.UpdateState.DONE
+        return _Outcome.NOT_RESTARTED if is_open else _Outcome.RESTARTED
     content = content_digest(live, item.paths) if live else ""
     if content == item.content:
         return _Outcome.UNMANAGED if item.managers and marks.is_pending(live) else _Outcome.REVERTED

@@ -81,7 +81,7 @@ def revert_fields(wanted: Json, mistaken: Json, now: Json, circumstances: Circum
     reasons |= erasure.find_protected_fields(Merge(shape, stays, overwrites=True).apply(*versions), now)
     merge = Merge(shape, stays, overwrites=True)
     request = json.loads(json.dumps(merge.apply(*versions)))
-    _set_field(request, _FINALIZERS, _merge_finalizers(wanted, mistaken, now) or None)
+    set_field(request, _FINALIZERS, _merge_finalizers(wanted, mistaken, now) or None)
     changed = list(list_changes(content_of(now), content_of(request), shape))
     if len({body["apiVersion"] for body in (wanted, mistaken, now)}) > 1:
         # A field may mean something else in another version of the API, so later work cannot be mixed in.
@@ -90,7 +90,7 @@ def revert_fields(wanted: Json, mistaken: Json, now: Json, circumstances: Circum
             merge.conflicts.append(("apiVersion",))
     if _has_other_volume(request, now):
         merge.conflicts.append(VOLUME_NAME)
-    _set_field(request, LAST_APPLIED, _merge_last_applied(wanted, mistaken, now, shape))
+    set_field(request, LAST_APPLIED, _merge_last_applied(wanted, mistaken, now, shape))
     removed = {path for path in changed if value_at(request, path) is ABSENT}
     request["metadata"]["managedFields"] = _mark_managers(wanted, now, removed)
     empty = [name for name in ("managedFields", "labels") if not request["metadata"].get(name)]
@@ -103,7 +103,7 @@ def overlay_change(start: Json, end: Json, base: Json) -> Json:
     """Return ``base`` with the fields that have changed from ``start`` to ``end``, whatever values it had in them."""
     merge = Merge(find_shape(start, end, base), overwrites=True)
     result: Json = json.loads(json.dumps(merge.apply(_normalize(end), _normalize(start), _normalize(base))))
-    _set_field(result, LAST_APPLIED, _merge_last_applied(end, start, base, merge.shape, overwrites=True))
+    set_field(result, LAST_APPLIED, _merge_last_applied(end, start, base, merge.shape, overwrites=True))
     return result
 
 
@@ -291,7 +291,7 @@ def _has_address(body: Json) -> bool:
     return kind_with_group(body) == "Service" and field_at(body, ("spec", "clusterIP")) not in (None, "", "None")
 
 
-def _set_field(body: Json, path: FieldPath, value: object) -> None:
+def set_field(body: Json, path: FieldPath, value: object) -> None:
     """Set a field, or remove it if the value is None."""
     if value is None:
         cleaning.strip(body, [path])

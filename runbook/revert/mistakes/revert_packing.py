@@ -16,6 +16,7 @@ from runbook.revert.merge.kept_fields import describe_kept_fields
 from runbook.revert.merge.merging import format_path
 from runbook.revert.mistakes.helm_revert import revert_releases
 from runbook.revert.mistakes.mistaken_revisions import MistakenRevisions
+from runbook.revert.mistakes.restarts import plan_restarts
 from runbook.revert.mistakes.reversal import Conflict, Reversal, States, Versions, is_kept_by_cluster
 from runbook.revert.parcel.helm import release_of_record
 from runbook.revert.parcel.item import CLAIM, CONFLICT, UPDATE, ParcelItem, ReadObject, digests, id_of
@@ -49,8 +50,12 @@ def build_parcel(
     for reason, left_out in reversal.left_out.items():
         builder.note_left_out(reason, left_out)
     mistaken_revisions = MistakenRevisions(states, read)
-    for key in sorted(reversal.updates, key=lambda key: wave_of(kind_of(key)).place):
-        item = _pack_update(builder.packer, key, reversal.updates[key], successors.get(key, ""))
+    restarts = plan_restarts(reversal, states, read)
+    successors |= restarts.waits
+    all_updates = reversal.updates | restarts.updates
+    for key in sorted(all_updates, key=lambda key: wave_of(kind_of(key)).place):
+        item = _pack_update(builder.packer, key, all_updates[key], successors.get(key, ""))
+        item.is_restarted = key in restarts.updates
         item.task_without_revision = list(tasks.get(key, ()))
         if item.may_have_stuck_pods:
             item.mistaken_revisions = mistaken_revisions.find(key)
@@ -59,7 +64,7 @@ def build_parcel(
         if item.id.kind == CLAIM:
             _note_lost_volume(item, conflict.request, read_or_empty(read, states.now, key), states)
     builder.packer.add_summary(_summarize(list(reversal.updates), created))
-    for note in (*helm_work.notes, *_find_notes(reversal, states, read)):
+    for note in (*helm_work.notes, *restarts.notes, *_find_notes(reversal, states, read)):
         builder.packer.add_note(note)
     return builder.build()
 
@@ -86,8 +91,9 @@ def _pack_update(packer: Packer, key: bytes, versions: Versions, successor: str)
     item = ParcelItem(id_of(wanted), request["apiVersion"], wave_of(kind_of(key)), now["metadata"].get("uid", ""))
     item.change = UPDATE
     item.paths = list(versions.changed)
-    item.content = content.content_digest(request, versions.changed)
-    item.replaced_content = content.content_digest(now, versions.changed)
+    if versions.changed:  # a restart alone has no content to verify
+        item.content = content.content_digest(request, versions.changed)
+        item.replaced_content = content.content_digest(now, versions.changed)
     workloads.note_update(item, before=wanted, request=request, now=now)
     item.digests = digests({"metadata": wanted["metadata"], "apiVersion": wanted["apiVersion"], "kind": wanted["kind"]})
     item.owners = wanted["metadata"].get("ownerReferences") or []

@@ -112,8 +112,10 @@ class ParcelItem:
     """For a StatefulSet in a rollout: the revision of the pods below its partition."""
     replaces_pods: bool = False
     """For a workload: a revert changes its template."""
+    is_restarted: bool = False
+    """For a Deployment: its update restarts its pods, because they keep a reverted value."""
     earlier_revisions: list[str] = field(default_factory=list)
-    """For such a StatefulSet: the revisions that its pods had before the mistake."""
+    """For a StatefulSet with a new template: the revisions that its pods had before the mistake."""
     mistaken_revisions: list[str] = field(default_factory=list)
     """For such a StatefulSet: the revisions that have a template of the mistake."""
     is_helm_revision: bool = False
@@ -140,6 +142,11 @@ class ParcelItem:
     def may_have_stuck_pods(self) -> bool:
         """True for a StatefulSet whose template a revert changes."""
         return self.replaces_pods and self.id.kind == STATEFUL_SET
+
+    @property
+    def is_only_restarted(self) -> bool:
+        """True for a Deployment that has no field to revert."""
+        return self.is_restarted and not self.paths
 
     @property
     def script_name(self) -> str:

@@ -22,6 +22,7 @@ A revert adds the following. Each object that it updates has a line for the upda
 APPLIED is kubectl's last applied configuration, which `kubectl replace` would overwrite, so it is set afterwards. If
 kubectl cannot set it either, APPLIED is `inside`, and the whole object is sent to its PATH in the API.
 The lines of a Helm record end with a further WORD. That is the new revision, before which the record is not superseded.
+Those of a workload may end with what its update waits for; see ``apply.updates``.
 """
 
 import gzip
