@@ -11,6 +11,7 @@ from runbook.restore.checks.preflight.workspace import WorkspaceOwner
 from runbook.restore.checks.verify.workloads import HeldBack, OwnChecks, Rbac, Secrets
 from runbook.revert.checks.afterwards import Undeleted, UndeletedWork
 from runbook.revert.checks.beforehand import Undeletable
+from runbook.revert.checks.late_starts import LateStarts
 from runbook.revert.checks.references import ReferencesExist
 from runbook.revert.checks.reverts import Reverted, Revertible
 
@@ -22,6 +23,7 @@ UNDELETE = CheckList(
         Undeletable(),
         Revertible(),
         ReferencesExist(),
+        LateStarts(),
         AlarmsBefore(),
         WorkspaceOwner(),
         Webhooks(),

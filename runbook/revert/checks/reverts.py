@@ -122,6 +122,7 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
             yield self.ok("", "all selected objects have their earlier content", NOTHING_TO_UNDELETE)
             return
         summary = parcel.read_summary(plan.deleted_objects)
+        summary.pop(parcel.SELECTED_AT, None)
         yield self.ok("", f"{plural(result.update_count, 'object')} to update", {"about": note_ids.CHANGES, **summary})
         if rolling := list_briefly(item.id for item in changed if item.replaces_pods and not item.is_restarted):
             yield self.ok("", f"these workloads roll their pods out again: {rolling}")

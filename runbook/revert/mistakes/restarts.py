@@ -23,7 +23,7 @@ from runbook.revert.mistakes.reversal import Reversal, States, Versions
 from runbook.revert.mistakes.stale_pods import RevertedValues, StalePods, find_stale_pods, key_of_workload
 from runbook.revert.parcel.item import POD, ROLLING_KINDS, ObjectId, ReadObject, id_of
 from runbook.revert.parcel.parcel import ParcelNote
-from runbook.revert.parcel.references import find_pod_spec
+from runbook.revert.parcel.references import find_pod_spec, list_references
 from runbook.snapshots.etcd_files.format.object_names import kind_of
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
@@ -48,7 +48,9 @@ class Restarts:
 
 def plan_restarts(reversal: Reversal, states: States, read: ReadObject) -> Restarts:
     """Decide about each workload whose pods read a reverted value when they start."""
-    values = RevertedValues(reversal)
+    updated = ((versions.now, versions.request) for versions in reversal.updates.values())
+    values = RevertedValues(updated, reversal.deleted.values())
+    conflicts = {id_of(conflict.request) for conflict in reversal.conflicts.values()}
     restarts = Restarts(notes=list(_describe_custom_rollouts(reversal)))
     for key, versions in reversal.updates.items():
         if values.list_sources(versions.request):
@@ -63,12 +65,12 @@ def plan_restarts(reversal: Reversal, states: States, read: ReadObject) -> Resta
             continue
         if not now or workloads.describe_hold(LiveObject(name, afterwards)):
             pods_by_hand += stale.pods
-        elif key in reversal.conflicts or values.refers_to_conflict(afterwards) or not _may_restart(afterwards):
+        elif _involves_conflict(afterwards, conflicts) or not _may_restart(afterwards):
             workloads_by_hand.append(name)
         else:
             restarts.updates[key] = _add_restart(update or _build_empty_update(key, now, states, read))
             restarts.waits[key] = updates.LATER if update else updates.format_restart_wait(stale.sources)
-    restarts.notes += _describe_work_by_hand(workloads_by_hand, pods_by_hand)
+    restarts.notes += (*_describe_workloads(workloads_by_hand), *describe_pods(pods_by_hand, _KEEP_VALUES))
     return restarts
 
 
@@ -85,6 +87,11 @@ def _are_replaced_anyway(stale: StalePods, now: Json, afterwards: Json) -> bool:
     if now["metadata"].get("deletionTimestamp") or field_at(afterwards, ("spec", "replicas")) == 0:
         return True
     return workloads.has_other_template(afterwards, now) and not stale.has_earlier_template
+
+
+def _involves_conflict(workload: Json, conflicts: set[ObjectId]) -> bool:
+    """Return True if a restart would give more pods a template or a value that the revert leaves alone."""
+    return not conflicts.isdisjoint((id_of(workload), *(reference.target for reference in list_references(workload))))
 
 
 def _may_restart(workload: Json) -> bool:
@@ -121,11 +128,15 @@ def _add_restart(update: Versions) -> Versions:
     return update._replace(request=request, changed=[path for path in update.changed if path != _RESTARTED_AT])
 
 
-def _describe_work_by_hand(names: Sequence[ObjectId], pods: Sequence[Json]) -> Iterator[ParcelNote]:
+def _describe_workloads(names: Sequence[ObjectId]) -> Iterator[ParcelNote]:
     if names:
         saw = f"the pods of {list_briefly(names)} {_KEEP_VALUES}"
         do = "restart them once the values are reverted, which may interrupt their work"
         yield ParcelNote(note_ids.STALE_PODS, saw, do, [*map(str, names)], command=workloads.format_restart(names))
+
+
+def describe_pods(pods: Sequence[Json], what: str) -> Iterator[ParcelNote]:
+    """Yield the tasks that replace these pods. ``what`` says why."""
     with_data, controlled, single = [], [], []
     for pod in pods:
         if workloads.has_ephemeral_claim(LiveObject(id_of(pod), pod)):
@@ -145,7 +156,7 @@ def _describe_work_by_hand(names: Sequence[ObjectId], pods: Sequence[Json]) -> I
     )
     for ids, do, command in ways:
         if ids:
-            saw = f"the pods {list_briefly(ids)} {_KEEP_VALUES}"
+            saw = f"the pods {list_briefly(ids)} {what}"
             yield ParcelNote(note_ids.STALE_PODS, saw, do, [*map(str, ids)], command=command)
 
 

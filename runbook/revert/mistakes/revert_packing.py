@@ -20,7 +20,7 @@ from runbook.revert.mistakes.restarts import plan_restarts
 from runbook.revert.mistakes.reversal import Conflict, Reversal, States, Versions, is_kept_by_cluster
 from runbook.revert.parcel.helm import release_of_record
 from runbook.revert.parcel.item import CLAIM, CONFLICT, UPDATE, ParcelItem, ReadObject, digests, id_of
-from runbook.revert.parcel.parcel import Packer, ParcelNote
+from runbook.revert.parcel.parcel import SELECTED_AT, Packer, ParcelNote
 from runbook.snapshots.comparison.changes import Changes
 from runbook.snapshots.comparison.hazards import CRON_JOBS
 from runbook.snapshots.comparison.summary import summarize
@@ -63,7 +63,7 @@ def build_parcel(
         item = _pack_conflict(builder.packer, key, conflict)
         if item.id.kind == CLAIM:
             _note_lost_volume(item, conflict.request, read_or_empty(read, states.now, key), states)
-    builder.packer.add_summary(_summarize(list(reversal.updates), created))
+    builder.packer.add_summary({**_summarize(list(reversal.updates), created), SELECTED_AT: states.now.revision})
     for note in (*helm_work.notes, *restarts.notes, *_find_notes(reversal, states, read)):
         builder.packer.add_note(note)
     return builder.build()

@@ -5,11 +5,11 @@ A container reads its environment, and a file that is mounted with ``subPath``, 
 """
 
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from runbook.revert.deletions.selection import read_or_empty
-from runbook.revert.mistakes.reversal import Reversal, States
+from runbook.revert.mistakes.reversal import States
 from runbook.revert.parcel.item import ObjectId, ReadObject, controller_of, id_of, kind_with_group
 from runbook.revert.parcel.references import CONFIG_MAP, SECRET, Reference, list_references
 from runbook.snapshots.etcd_files.format.object_names import parts_of
@@ -33,21 +33,16 @@ class StalePods:
 
 
 class RevertedValues:
-    """The keys of ConfigMaps and Secrets that a revert changes."""
+    """The keys of ConfigMaps and Secrets that a revert changes. ``updated`` has each object now and afterwards."""
 
-    def __init__(self, reversal: Reversal) -> None:
-        self._updated = _find_changed_keys((versions.now, versions.request) for versions in reversal.updates.values())
-        self._created = _find_changed_keys(({}, body) for body in reversal.deleted.values())
-        self._conflicts = {id_of(conflict.request) for conflict in reversal.conflicts.values()}
+    def __init__(self, updated: Iterable[tuple[Json, Json]], created: Iterable[Json] = ()) -> None:
+        self._updated = _find_changed_keys(updated)
+        self._created = _find_changed_keys(({}, body) for body in created)
         self.namespaces = {name.namespace for name in (*self._updated, *self._created)}
 
     def list_sources(self, body: Json) -> set[ObjectId]:
         """Return the objects of which a pod, or the pods of a workload, read a reverted key when they start."""
         return {reference.target for reference in list_references(body) if self._reads_reverted_key(reference)}
-
-    def refers_to_conflict(self, body: Json) -> bool:
-        """Return True if new pods of this workload would read an object that the revert leaves alone."""
-        return any(reference.target in self._conflicts for reference in list_references(body))
 
     def _reads_reverted_key(self, reference: Reference) -> bool:
         keys = self._updated.get(reference.target, set())
@@ -63,7 +58,7 @@ def find_stale_pods(values: RevertedValues, states: States, read: ReadObject) ->
         if not (key.startswith(_PODS) and parts_of(key)[1] in values.namespaces):
             continue
         pod = read_or_empty(read, states.now, key)
-        if "kind" not in pod or pod["metadata"].get("deletionTimestamp") or controlled.is_finished(key, pod):
+        if "kind" not in pod or not is_lasting(pod):
             continue
         sources = values.list_sources(pod)
         if sources and _list_starts(pod) != _list_starts(read_or_empty(read, states.wanted, key)):
@@ -74,12 +69,17 @@ def find_stale_pods(values: RevertedValues, states: States, read: ReadObject) ->
     return by_workload
 
 
+def is_lasting(pod: Json) -> bool:
+    """Return True unless a pod has ended, or is being deleted."""
+    return not (pod["metadata"].get("deletionTimestamp") or controlled.has_ended("pods", pod))
+
+
 def key_of_workload(name: ObjectId) -> bytes:
     """Return the key of an object in the group `apps`."""
     return f"/registry/{name.kind.partition('.')[0].lower()}s/{name.namespace}/{name.name}".encode()
 
 
-def _find_changed_keys(versions: Iterator[tuple[Json, Json]]) -> dict[ObjectId, set[str]]:
+def _find_changed_keys(versions: Iterable[tuple[Json, Json]]) -> dict[ObjectId, set[str]]:
     changed = {}
     for old, new in versions:
         if kind_with_group(new) in (CONFIG_MAP, SECRET):
@@ -97,20 +97,21 @@ def _list_starts(pod: Json) -> list[object]:
 
 
 def _find_workload(pod: Json, states: States, read: ReadObject) -> ObjectId:
-    controller = _find_controller(pod) or id_of(pod)
+    controller = find_controller(pod) or id_of(pod)
     if controller.kind == _REPLICA_SET:
-        return _find_controller(read_or_empty(read, states.now, key_of_workload(controller))) or controller
+        return find_controller(read_or_empty(read, states.now, key_of_workload(controller))) or controller
     return controller
 
 
-def _find_controller(body: Json) -> ObjectId | None:
+def find_controller(body: Json) -> ObjectId | None:
+    """Return the controller of an object in a namespace; None if it has none."""
     owner = controller_of(body["metadata"].get("ownerReferences"))
     return ObjectId(kind_with_group(owner), body["metadata"]["namespace"], owner["name"]) if owner else None
 
 
 def _has_earlier_template(pod: Json, states: States, read: ReadObject) -> bool:
     """Return True if the pod's ReplicaSet or ControllerRevision has existed before the mistake."""
-    version = _find_controller(pod)
+    version = find_controller(pod)
     if not version:
         return False
     if version.kind != _REPLICA_SET:

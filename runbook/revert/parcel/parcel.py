@@ -43,6 +43,8 @@ from runbook.snapshots.etcd_files.objects.decoding import Json
 FILE = "objects.gz"
 REVERT, PUT_BACK = "revert", "put-back"
 INSIDE = "inside"
+SELECTED_AT = "selected_at"
+"""In the summary of a revert: etcd's revision when the objects were selected."""
 NEXT_PAGE = "next"
 """The tag of the last line that ``look_updates.sh`` prints."""
 _AS_GZIP = 16 + zlib.MAX_WBITS

@@ -1,17 +1,20 @@
 """Which pods keep a reverted value, and what a revert does about them."""
 
 import json
+from dataclasses import replace
 from datetime import timedelta, timezone
 
 import pytest
 
 from runbook.plan import note_ids
+from runbook.plan.finding import TASK
 from runbook.revert.apply import updates
+from runbook.revert.checks.late_starts import LateStarts
 from runbook.revert.extension import _hash_deleted_objects
 from runbook.revert.mistakes import restarts
 from runbook.revert.parcel import parcel
 from tests.support.deleted_shop import SHOP, make_object
-from tests.unit.revert.test_revert import change, find_note, make_config, mark_revision, select
+from tests.unit.revert.test_revert import OLD_DATA, build_plan, change, find_note, make_config, mark_revision, select
 
 GOOD = change(make_config("settings"), data={"value": "good", "other": "same"})
 BAD = change(GOOD, data={"value": "bad", "other": "same"})
@@ -121,6 +124,16 @@ def test_no_restart_gives_more_pods_the_values_of_a_conflict(world):
     packed = revert(world, [web, texts], [bad], [third, *make_pods(web)])
     assert list_restarted(packed) == []
     assert find_note(packed, note_ids.STALE_PODS).command == RESTART
+
+
+@pytest.mark.parametrize(("was_stale", "commands"), [(False, ["kubectl delete -n shop pod/web-1-b"]), (True, [])])
+def test_a_pod_that_starts_during_the_question_is_a_task_unless_it_is_restarted(world, was_stale, commands):
+    replica_set, pod = make_pods(web := make_workload())
+    packed = revert(world, [web, replica_set, pod], later=make_pods(web) if was_stale else ())
+    metadata = {"resourceVersion": str(mark_revision(world) + 1), "labels": {"pod-template-hash": "1"}}
+    world.put(make_object("Pod", "web-1-b", metadata, replica_set, spec=pod["spec"]))
+    findings = world.judged(LateStarts(), replace(build_plan("namespace/shop", OLD_DATA), deleted_objects=packed))
+    assert [finding.data[TASK][1] for finding in findings] == commands
 
 
 def list_sent(packed, *live):
