@@ -187,7 +187,7 @@ def look_at_updates(packed, *live, written=(), created=()):
 
 
 def list_words(work):
-    return [line.split("\t")[1] for line in work.splitlines()]
+    return [line.split("\t")[1] for line in work.splitlines() if not line.startswith("patch\t")]
 
 
 def test_the_revision_is_added_after_the_objects_and_before_the_bad_one_is_superseded(world):
