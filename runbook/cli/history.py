@@ -137,22 +137,15 @@ def _print_changes(plan: RestorePlan, selection: ChangeFilter, plan_file: Path |
         for line in lines:
             click.echo(line)
         remarks = " ".join([*view.describe_reach(logs, selection.since), *log_search.problems, *hints])
-        click.echo(
-            "\n".join(
-                [
-                    *Screen.current().wrap(remarks),
-                    *Screen.current().wrap(RESTORE_HINT),
-                    *view.describe_earlier_sources(logs),
-                ]
-            ),
-            err=True,
-        )
+        screen = Screen.current()
+        footer = [*screen.wrap(remarks), *screen.wrap(RESTORE_HINT), *view.describe_earlier_sources(logs)]
+        click.echo("\n".join(footer), err=True)
 
 
 def _format_revert_command(plan_file: Path | None, namespace: str) -> list[str]:
     """Return the command that undoes a change, with a placeholder. It keeps the typed hosts and logins."""
     command = RepeatCommand.with_verb("revert", {"--plan": plan_file, "-n": namespace, "--change": "NUMBER"})
-    heading = "To undo a change without an outage, replace NUMBER with its number:"
+    heading = "Add --change NUMBER to look at a change. To undo it without an outage, type:"
     return [*Screen.current().wrap(heading), *Screen.current().commands([command])]
 
 

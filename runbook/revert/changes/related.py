@@ -4,6 +4,7 @@ etcd's log has no authors, so these rules never join changes. They only say whic
 """
 
 import bisect
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -59,6 +60,10 @@ class Relations:
             change: _Traits(change, [write for write in change.writes if not _is_routine(write, operators_kinds)])
             for change in grouping.changes
         }
+        self._by_second: dict[int, list[_Traits]] = defaultdict(list)
+        for traits in self._traits.values():
+            for time in traits.times:
+                self._by_second[time].append(traits)
 
     def find(self, chosen: Sequence[Change], kept: Collection[int], known: Mapping[Change, str]) -> list[RelatedChange]:
         """Return the changes that are related to the chosen ones, or to a related one, oldest first.
@@ -89,8 +94,9 @@ class Relations:
 
     def _list_near(self, own: _Traits) -> Iterator[tuple[Change, str]]:
         number = own.change.number
-        for other in self._traits.values():
-            if not _are_near(own.times, other.times, NEAR_SECONDS) or _are_separate_deployments(own, other):
+        seconds = {second for time in own.times for second in range(time - NEAR_SECONDS, time + NEAR_SECONDS + 1)}
+        for other in dict.fromkeys(other for second in sorted(seconds) for other in self._by_second.get(second, ())):
+            if _are_separate_deployments(own, other):
                 continue
             if not other.tool and _is_in_reach(own, other):
                 yield other.change, f"its writer is unknown, and it was made at about the time of change {number}"
