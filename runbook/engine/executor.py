@@ -26,6 +26,7 @@ from runbook.plan.run_status import Trigger
 from runbook.plan.states import (
     FINISHED,
     READY,
+    YES,
     HostAnswer,
     HostAnswers,
     ProbeVerdict,
@@ -127,7 +128,7 @@ class Executor:
         if state == StepState.UNDOING:
             return self._ask_if_undone(step, targets)
         if state == StepState.PENDING and isinstance(step, CheckStep):
-            return {target.name: READY for target in targets}
+            return {target.name: READY if step.has_work(target.plan) else YES for target in targets}
         if state == StepState.PENDING:
             return self._ask_if_ready(step, targets)
         if isinstance(step, CheckStep):

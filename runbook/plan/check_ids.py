@@ -17,6 +17,7 @@ NEWER_DATA = "NewerData"
 NEW_ADDRESSES = "NewAddresses"
 NO_SECOND_CLUSTER = "NoSecondCluster"
 PEERS = "Peers"
+NEW_OBJECTS_GONE = "NewObjectsGone"
 PROTECTION = "Protection"
 QUORUM = "Quorum"
 REACHABLE = "Reachable"
@@ -42,6 +43,7 @@ ALWAYS_SHOWN = frozenset(
         BUNDLE_FITS,
         FORMER_MANIFESTS,
         NEW_ADDRESSES,
+        NEW_OBJECTS_GONE,
         QUORUM,
         REISSUABLE,
         REVERTED,

@@ -9,6 +9,8 @@ MEANWHILE = "meanwhile"
 CHANGES = "changes"
 NEW = "new"
 NEW_WITH_DATA = "new-with-data"
+TO_REMOVE = "to-remove"
+REMOVED = "removed"
 NOT_SCALED_DOWN = "not-scaled-down"
 POLICY_KEPT = "policy-kept"
 SIZE_KEPT = "size-kept"
@@ -31,6 +33,7 @@ TASKS = (
     UNDECIDED,
     BARE_BACKUP,
     HELM_TASK,
+    NEW,
     NEW_WITH_DATA,
     STALE_PODS,
     CUSTOM_ROLLOUTS,

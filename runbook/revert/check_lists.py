@@ -13,6 +13,7 @@ from runbook.revert.checks.afterwards import Undeleted, UndeletedWork
 from runbook.revert.checks.beforehand import Undeletable
 from runbook.revert.checks.late_starts import LateStarts
 from runbook.revert.checks.references import ReferencesExist
+from runbook.revert.checks.removed import NewObjectsGone
 from runbook.revert.checks.reverts import Reverted, Revertible
 
 UNDELETE = CheckList(
@@ -39,6 +40,7 @@ UNDELETED = CheckList(
         StillReachable(),
         Undeleted(),
         Reverted(),
+        NewObjectsGone(),
         UndeletedWork(),
         NoNewAlarm(),
         Secrets(),
@@ -48,3 +50,8 @@ UNDELETED = CheckList(
     ),
 )
 """On the objects that are back."""
+
+BEFORE_DELETION = CheckList(
+    "before-deletion", (StillReachable(), Undeleted(), Reverted(), NewObjectsGone(), UndeletedWork())
+)
+"""Before a revert deletes new objects. The plan's own checks come later, because they may need that deletion."""

@@ -52,7 +52,7 @@ class Reverts(RepairExtension):
 
     @override
     def build_procedure(self, entries: Sequence[Repair], nodes: Sequence[str], *, stacked: bool) -> Procedure:
-        return sequence.build_procedure(entries, nodes)
+        return sequence.build_procedure(entries)
 
     @override
     def adapt_to_run(self, procedure: Procedure, header: Mapping[str, Any]) -> Procedure:
@@ -107,7 +107,8 @@ def _hash_deleted_objects(packed: bytes) -> str:
 
     A hash of the file itself would not be stable, because the file's notes say when it was made.
     """
-    objects = {item.script_name: (item.uid, item.digests, item.annotations) for item in parcel.read_items(packed)}
+    whole_items = (*parcel.read_items(packed), *parcel.read_removed_items(packed))
+    objects = {item.script_name: (item.uid, item.digests, item.annotations) for item in whole_items}
     for item in parcel.read_changed_items(packed):
         objects[item.script_name] = (item.uid, {item.change: item.content}, item.replaced_content)
     return hashlib.sha256(json.dumps(objects, sort_keys=True).encode()).hexdigest()

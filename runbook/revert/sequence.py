@@ -1,18 +1,21 @@
 """The procedure of an undelete or a revert."""
 
 from collections.abc import Sequence
-from itertools import groupby
 
-from runbook.plan.check import CheckList
+from runbook.plan.check import CheckList, CheckStep
+from runbook.plan.plan import Plan
 from runbook.plan.procedure import Procedure
 from runbook.plan.repair import Repair
-from runbook.plan.step import Step
+from runbook.plan.repairs import Revert
+from runbook.plan.step import Phase, Step
 from runbook.repair.frame import assemble_procedure
-from runbook.repair.steps.base import RepairGroup
+from runbook.repair.steps.base import RepairStep
 from runbook.restore.steps.prepare import CheckEverything
 from runbook.restore.steps.verify import VerifyCluster
-from runbook.revert.steps import build_steps
-lazy from runbook.revert.check_lists import UNDELETE, UNDELETED
+from runbook.revert import steps
+from runbook.revert.parcel.scopes import Purpose
+from runbook.revert.removal_steps import DeleteNewGates, DeleteNewObjects
+lazy from runbook.revert.check_lists import BEFORE_DELETION, UNDELETE, UNDELETED
 
 
 class CheckUndelete(CheckEverything, id="CheckUndelete"):
@@ -35,9 +38,43 @@ class VerifyUndelete(VerifyCluster, id="VerifyUndelete"):
         return UNDELETED
 
 
-def build_procedure(entries: Sequence[Repair], nodes: Sequence[str]) -> Procedure:
-    """Return the procedure of these entries. Neighbours with the same verb share their steps."""
-    steps: list[Step] = []
-    for _, neighbours in groupby(enumerate(entries), lambda entry: type(entry[1])):
-        steps += build_steps(RepairGroup(list(neighbours), entries, nodes))
-    return assemble_procedure(CheckUndelete(), steps, VerifyUndelete())
+class VerifyBeforeDeletion(CheckStep, id="VerifyBeforeDeletion"):
+    """Verify the reverted objects and their rollouts, before the objects that the change has created are deleted."""
+
+    short_title = "Verify before deleting"
+    phase = Phase.VERIFY
+    state_when_done = "the reverted objects were verified"
+
+    @property
+    def checks(self) -> CheckList:
+        return BEFORE_DELETION
+
+    def has_work(self, plan: Plan) -> bool:
+        return steps.concerns_objects(plan, Purpose.NEW)
+
+
+def build_procedure(entries: Sequence[Repair]) -> Procedure:
+    """Return the procedure of these entries. They share all steps, because their objects may own each other."""
+    first = entries[0]
+    is_revert = isinstance(first, Revert)
+    deletes_new = isinstance(first, Revert) and first.delete_new
+    step_classes: Sequence[type[RepairStep]] = (
+        steps.StageObjects,
+        *([DeleteNewGates] if deletes_new else []),
+        steps.RetainVolumes,
+        steps.AwaitDeletion,
+        steps.FreeVolumes,
+        steps.CreateBase,
+        steps.CompleteAccounts,
+        *([steps.UpdateObjects] if is_revert else []),
+        steps.CreateWorkloads,
+        steps.LinkOwners,
+        steps.RemindControllers,
+        steps.RestoreManagers,
+        steps.CreateLimits,
+        *([steps.DeleteStuckPods] if is_revert else []),
+    )
+    all_steps: list[Step] = [step_class(0, first, first.required_hosts) for step_class in step_classes]
+    if deletes_new:
+        all_steps += [VerifyBeforeDeletion(), DeleteNewObjects(0, first, first.required_hosts)]
+    return assemble_procedure(CheckUndelete(), all_steps, VerifyUndelete())

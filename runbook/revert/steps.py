@@ -14,9 +14,8 @@ from runbook.plan.note_ids import LEFT_ALONE_FILE
 from runbook.plan.plan import Plan
 from runbook.plan.procedure import Procedure
 from runbook.plan.reason import NOT_DONE, Reason
-from runbook.plan.repairs import Revert
-from runbook.plan.step import Action, Command, Effect, Phase, Probe, Result, Step, Target, Upload, probe
-from runbook.repair.steps.base import RepairGroup, RepairStep
+from runbook.plan.step import Action, Command, Effect, Phase, Probe, Result, Target, Upload, probe
+from runbook.repair.steps.base import RepairStep
 from runbook.revert.apply import cluster_objects, managers, undoing, updates, volumes, work, workloads
 from runbook.revert.apply.cluster_objects import ClusterObjects
 from runbook.revert.apply.updates import Update
@@ -26,30 +25,11 @@ from runbook.revert.parcel.scopes import Purpose
 ChangeFinder = Callable[[ClusterObjects], Iterator[work.ScriptChange]]
 
 
-def build_steps(group: RepairGroup) -> Iterator[Step]:
-    """Return the steps of all entries together, because their objects may own each other."""
-    entry_index, first_repair = group.entries[0]
-    step_classes: Sequence[type[RepairStep]] = (
-        StageObjects,
-        RetainVolumes,
-        AwaitDeletion,
-        FreeVolumes,
-        CreateBase,
-        CompleteAccounts,
-        *([UpdateObjects] if isinstance(first_repair, Revert) else []),
-        CreateWorkloads,
-        LinkOwners,
-        RemindControllers,
-        RestoreManagers,
-        CreateLimits,
-        *([DeleteStuckPods] if isinstance(first_repair, Revert) else []),
-    )
-    yield from (step_class(entry_index, first_repair, first_repair.required_hosts) for step_class in step_classes)
-
-
-def _probe_objects(
+def probe_objects(
     target: Target, purpose: Purpose, description: str, objection: Callable[[ClusterObjects], str | Reason]
 ) -> Probe:
+    """Return a probe that looks at the cluster, and passes if there is no objection."""
+
     def judge(result: Result) -> str | Reason:
         try:
             return objection(cluster_objects.parse_objects(cluster_objects.require_output(result)))
@@ -59,9 +39,10 @@ def _probe_objects(
     return probe(description, cluster_objects.look(target, purpose), judge, slow=True)
 
 
-def _upload_work_list(
+def upload_work_list(
     target: Target, purpose: Purpose, format_work: Callable[[ClusterObjects], str], name: str = ""
 ) -> Upload:
+    """Return the upload of a list of work, which is made from a look at the cluster."""
     query = cluster_objects.look(target, purpose)
     return Upload(
         path_in_run_dir(target, f"{name or purpose}.work"),
@@ -72,22 +53,20 @@ def _upload_work_list(
     )
 
 
-def _apply_changes(
+def apply_changes(
     target: Target, purpose: Purpose, find_changes: ChangeFinder, *, optional: bool = False, name: str = ""
 ) -> list[Action]:
-    work_list = _upload_work_list(
+    """Return the actions that look at the cluster, and send the changes that are still needed."""
+    work_list = upload_work_list(
         target, purpose, lambda cluster_state: "".join(change.line for change in find_changes(cluster_state)), name
     )
-    return [
-        work_list,
-        script(
-            cluster_objects.CHANGE,
-            work_list.dest,
-            *cluster_objects.kubectl_in_lanes(target),
-            timeout=target.plan.timeouts.restore,
-            optional=optional,
-        ),
-    ]
+    return [work_list, change_objects(target, work_list.dest, optional=optional)]
+
+
+def change_objects(target: Target, work_list: str, *, optional: bool) -> Command:
+    """Return the command that patches or deletes the objects in a list."""
+    kubectl = cluster_objects.kubectl_in_lanes(target)
+    return script(cluster_objects.CHANGE, work_list, *kubectl, timeout=target.plan.timeouts.restore, optional=optional)
 
 
 class StageObjects(RepairStep, id="StageObjects"):
@@ -111,35 +90,41 @@ class StageObjects(RepairStep, id="StageObjects"):
         return [replace(upload, sha256=sha256(packed).hexdigest(), content=packed) if packed else upload]
 
     def done(self, target: Target) -> Probe:
-        return _probe_parcel(target)
+        return probe_parcel(target)
 
 
-def _probe_parcel(target: Target) -> Probe:
+def probe_parcel(target: Target) -> Probe:
+    """Return a probe that passes if the host has the run's objects."""
     query = Command(("test", "-s", path_in_run_dir(target, parcel.FILE)), target.plan.timeouts.command)
     return probe("the host has the objects", query, lambda answer: "" if answer.ok else "they are missing")
 
 
-class _ObjectStep(RepairStep, base=True):
+class ObjectStep(RepairStep, base=True):
     """A step that works on the objects which the looks for its ``purpose`` concern."""
 
     purpose: ClassVar[Purpose]
 
     def has_work(self, plan: Plan) -> bool:
-        return not plan.deleted_objects or self.purpose in parcel.read_purposes(plan.deleted_objects)
+        return concerns_objects(plan, self.purpose)
 
 
-class _PatchStep(_ObjectStep, base=True):
+def concerns_objects(plan: Plan, purpose: Purpose) -> bool:
+    """Return False if the looks for this purpose are known to concern no object of the plan."""
+    return not plan.deleted_objects or purpose in parcel.read_purposes(plan.deleted_objects)
+
+
+class _PatchStep(ObjectStep, base=True):
     patches: ClassVar[ChangeFinder]
 
     def do(self, target: Target) -> Sequence[Action]:
-        return _apply_changes(target, self.purpose, type(self).patches)
+        return apply_changes(target, self.purpose, type(self).patches)
 
     def done(self, target: Target) -> Probe:
         def objection(cluster_state: ClusterObjects) -> str:
             remaining = list_briefly(change.first_object for change in type(self).patches(cluster_state))
             return f"not changed yet: {remaining}" if remaining else ""
 
-        return _probe_objects(target, self.purpose, self.state_when_done, objection)
+        return probe_objects(target, self.purpose, self.state_when_done, objection)
 
 
 class RetainVolumes(_PatchStep, id="RetainVolumes"):
@@ -152,7 +137,7 @@ class RetainVolumes(_PatchStep, id="RetainVolumes"):
     patches = work.retain_changes
 
 
-class AwaitDeletion(_ObjectStep, id="AwaitDeletion"):
+class AwaitDeletion(ObjectStep, id="AwaitDeletion"):
     """Wait until the old objects are gone. A deletion cannot be cancelled, and runbook removes no finalizer."""
 
     label = "Wait for the end of the deletion"
@@ -170,7 +155,7 @@ class AwaitDeletion(_ObjectStep, id="AwaitDeletion"):
             text = "; ".join(filter(None, (pending, advice)))
             return Reason(NOT_DONE, text, final=True) if volumes.find_held(cluster_state) else text
 
-        return _probe_objects(target, Purpose.DELETION, "the deletion is over", objection).within(
+        return probe_objects(target, Purpose.DELETION, "the deletion is over", objection).within(
             target.plan.timeouts.stop
         )
 
@@ -185,7 +170,7 @@ class FreeVolumes(_PatchStep, id="FreeVolumes"):
     patches = work.free_changes
 
 
-class CreateBase(_ObjectStep, id="CreateBase"):
+class CreateBase(ObjectStep, id="CreateBase"):
     """Create what workloads need: namespaces, definitions, policies, Secrets, claims and Services."""
 
     label = "Create what the workloads need"
@@ -198,10 +183,10 @@ class CreateBase(_ObjectStep, id="CreateBase"):
     purpose = Purpose.BASE
 
     def do(self, target: Target) -> Sequence[Action]:
-        work_list = _upload_work_list(
+        work_list = upload_work_list(
             target, self.purpose, partial(work.creation_list, partial=cluster_objects.is_partial(target.plan))
         )
-        create = _create(target, work_list.dest)
+        create = create_objects(target, work_list.dest)
         return [
             work_list,
             replace(create, count_files=(path_in_run_dir(target, "wanted"), path_in_run_dir(target, "created"))),
@@ -209,14 +194,12 @@ class CreateBase(_ObjectStep, id="CreateBase"):
         ]
 
     def may_undo(self, target: Target) -> Probe:
-        return _probe_objects(
+        return probe_objects(
             target, Purpose.UNDO, "deleting this run's objects harms nothing else", undoing.describe_objection
         )
 
     def undo(self, target: Target) -> Sequence[Action]:
-        return _apply_changes(
-            target, Purpose.UNDO, undoing.delete_changes, optional=True
-        )  # `undone` judges the outcome
+        return apply_changes(target, Purpose.UNDO, undoing.delete_changes, optional=True)  # `undone` judges the outcome
 
     def undone(self, target: Target) -> Probe:
         def objection(cluster_state: ClusterObjects) -> str:
@@ -227,12 +210,13 @@ class CreateBase(_ObjectStep, id="CreateBase"):
                 else ""
             )
 
-        return _probe_objects(target, Purpose.DELETION, "this run's objects are gone", objection).within(
+        return probe_objects(target, Purpose.DELETION, "this run's objects are gone", objection).within(
             target.plan.timeouts.stop
         )
 
 
-def _create(target: Target, work_list: str) -> Command:
+def create_objects(target: Target, work_list: str) -> Command:
+    """Return the command that creates the objects in a list."""
     wait_seconds = str(int(target.plan.timeouts.command))
     words = (target.run_dir, work_list, wait_seconds, *cluster_objects.kubectl_in_lanes(target))
     return script(cluster_objects.CREATE, *words, timeout=target.plan.timeouts.restore)
@@ -248,7 +232,7 @@ class CompleteAccounts(_PatchStep, id="CompleteAccounts"):
     patches = work.service_account_changes
 
 
-class UpdateObjects(_ObjectStep, id="UpdateObjects"):
+class UpdateObjects(ObjectStep, id="UpdateObjects"):
     """Give the changed objects their earlier content, unless somebody has changed one since the question.
 
     Any write makes a request stale, also one to the status. So what is left is read again, and gets a new request.
@@ -278,7 +262,7 @@ class UpdateObjects(_ObjectStep, id="UpdateObjects"):
             *retry,
             *retry,
             revisions,
-            _create(target, revisions.dest),
+            create_objects(target, revisions.dest),
             *retry,
             self.create_marker(target),
         ]
@@ -289,7 +273,7 @@ class UpdateObjects(_ObjectStep, id="UpdateObjects"):
         return self.probe_marker(target) & _probe_updates(target, parcel.REVERT, updates.select_pending)
 
     def may_undo(self, target: Target) -> Probe:
-        return _probe_parcel(target)
+        return probe_parcel(target)
 
     def undo(self, target: Target) -> Sequence[Action]:
         attempt = _update_again(target, parcel.PUT_BACK, updates.format_undo_work)
@@ -306,7 +290,7 @@ class UpdateObjects(_ObjectStep, id="UpdateObjects"):
             *attempt,
             left_alone,
             Command(("head", "-n", "1", "--", left_alone.dest)),
-            *_apply_changes(target, Purpose.MANAGERS, managers.undo_changes, optional=True),
+            *apply_changes(target, Purpose.MANAGERS, managers.undo_changes, optional=True),
             Command(("rm", "-f", "--", self.marker_path(target))),
         ]
 
@@ -374,7 +358,7 @@ class RemindControllers(_PatchStep, id="RemindControllers"):
     patches = work.status_changes
 
 
-class RestoreManagers(_ObjectStep, id="RestoreManagers"):
+class RestoreManagers(ObjectStep, id="RestoreManagers"):
     """Give the new objects their old field managers. A refusal stops nothing, and the verification names it."""
 
     label = "Restore the field managers"
@@ -384,7 +368,7 @@ class RestoreManagers(_ObjectStep, id="RestoreManagers"):
 
     def do(self, target: Target) -> Sequence[Action]:
         return [
-            *_apply_changes(target, Purpose.MANAGERS, managers.restore_changes, optional=True),
+            *apply_changes(target, Purpose.MANAGERS, managers.restore_changes, optional=True),
             self.create_marker(target),
         ]
 
@@ -403,12 +387,12 @@ class CreateLimits(CreateBase, id="CreateLimits"):
         *create, mark = super().do(target)
         return [
             *create,
-            *_apply_changes(target, self.purpose, find_follow_up_changes, optional=True, name="new-limits"),
+            *apply_changes(target, self.purpose, find_follow_up_changes, optional=True, name="new-limits"),
             mark,
         ]
 
 
-class DeleteStuckPods(_ObjectStep, id="DeleteStuckPods"):
+class DeleteStuckPods(ObjectStep, id="DeleteStuckPods"):
     """Delete each unready pod that has the mistake's template, and that its StatefulSet would wait for forever."""
 
     label = "Delete the stuck pods of StatefulSets"
@@ -419,8 +403,8 @@ class DeleteStuckPods(_ObjectStep, id="DeleteStuckPods"):
     def do(self, target: Target) -> Sequence[Action]:
         """Return the actions. A refused deletion stops nothing, because the verification names the pod."""
         return [
-            *_apply_changes(target, self.purpose, workloads.observation_changes, optional=True, name="observe"),
-            *_apply_changes(target, self.purpose, workloads.stuck_pod_changes, optional=True),
+            *apply_changes(target, self.purpose, workloads.observation_changes, optional=True, name="observe"),
+            *apply_changes(target, self.purpose, workloads.stuck_pod_changes, optional=True),
             self.create_marker(target),
         ]
 

@@ -216,6 +216,13 @@ class RunHistory:
         return [result.finding for result in self.check_results]
 
     @property
+    def last_findings(self) -> list[Finding]:
+        """The findings of each check in the last step that has run it."""
+        results = self.check_results
+        last_steps = {result.check: result.step for result in results}
+        return [result.finding for result in results if last_steps[result.check] == result.step]
+
+    @property
     def ignored_checks(self) -> list[str]:
         """What ``--ignore-check`` has named in any command of the run."""
         lines = [self.header, *(start.line for start in self.entries(EngineStart))]

@@ -3,6 +3,7 @@
 # A line of the list is `delete`, a path and the options; or a verb, a merge patch and its objects. For `manage`, UIDs
 # and their field managers take the place of the patch. For `observe`, a generation does, and the line waits until a
 # controller has seen that generation. `sweep` deletes after the rest. Arguments: the list, and kubectl with its flags.
+# Lines with other words are records for `look.sh`.
 # The path of each deleted object is appended to a file beside the list.
 
 list=$1

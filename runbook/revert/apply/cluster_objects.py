@@ -1,7 +1,7 @@
 """Look at the cluster through one host's kubectl, and parse what it prints."""
 
 import json
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any, NamedTuple
@@ -92,6 +92,12 @@ class ClusterObjects:
     managers: dict[str, str] = field(default_factory=dict)
     unsure: set[str] = field(default_factory=set)
     """The words of the items whose line in ``created`` may be lost."""
+    removing: set[str] = field(default_factory=set)
+    """The UIDs of the new objects that the run has deleted, or is about to delete."""
+    staying: dict[str, str] = field(default_factory=dict)
+    """The names of the reasons for which the run has kept new objects after all, by their UIDs."""
+    unfinished: list[str] = field(default_factory=list)
+    """The objects that a partial revert has not put back."""
 
     def find_lasting(self, object_id: ObjectId) -> LiveObject | None:
         """Return an object, unless it or its namespace is being deleted."""
@@ -151,7 +157,7 @@ def kubectl_in_lanes(target: Target) -> tuple[str, ...]:
 
 def look(target: Target, purpose: scopes.Purpose) -> Command:
     """Return the question for a run whose objects are on the host."""
-    return _look(target, target.run_dir, purpose, "")
+    return replace(_look(target, target.run_dir, purpose, ""), secret_output=purpose in scopes.REMOVING)
 
 
 def look_first(target: Target, items: Iterable[ParcelItem]) -> Command:
@@ -219,6 +225,14 @@ def _parse_line(view: ClusterObjects, fields: list[str]) -> None:
             view.created[script_name] = "".join(uid)
         case ["unsure", script_name]:
             view.unsure.add(script_name)
+        case ["removing", uid]:
+            view.removing.add(uid)
+        case ["staying", uid, reason]:
+            view.staying[uid] = reason
+        case ["unfinished", name]:
+            view.unfinished.append(name)
+        case ["named" | "templates", text]:
+            view.live |= {name: LiveObject(name, body) for name, body in parse_live_objects(text).items()}
         case ["served", kind, name, version, namespaced]:
             view.served[kind] = Resource(name, version, namespaced == "true")
         case ["meta" | "managers", *columns]:
@@ -237,6 +251,13 @@ def _parse_line(view: ClusterObjects, fields: list[str]) -> None:
             view.live[id_of(full_body)] = LiveObject(id_of(full_body), full_body)
         case _:
             raise ValueError
+
+
+def parse_live_objects(text: str) -> Mapping[ObjectId, Json]:
+    """Parse what `kubectl get` prints as JSON: nothing, one object, or a list. Raises ValueError and LookupError."""
+    document: Json = json.loads(text) if text.strip() else {"kind": "List", "items": []}
+    bodies = (document["items"] or ()) if document["kind"] == "List" else [document]
+    return {id_of(body): body for body in bodies}
 
 
 def _parse_metadata(*columns: str) -> LiveObject:

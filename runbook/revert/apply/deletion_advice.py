@@ -1,17 +1,29 @@
-"""What runbook may advise somebody to delete. No advice names an object whose deletion takes data along."""
+"""What goes with a deleted object. runbook neither deletes, nor advises deleting, one that takes data along."""
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from datetime import datetime, timedelta
 
 from runbook.base.errors import Refused
 from runbook.base.pasting import format_command
 from runbook.base.text import list_briefly
 from runbook.plan import note_ids
 from runbook.plan.object_name import ObjectName
-from runbook.revert.parcel.item import CLAIM, DEFINITION, NAMESPACE, VOLUME, ObjectId, ReadObject, id_of
+from runbook.revert.parcel.item import (
+    CLAIM,
+    DEFINITION,
+    LEASE,
+    NAMESPACE,
+    VOLUME,
+    ObjectId,
+    ReadObject,
+    id_of,
+    kind_in_etcd,
+)
 from runbook.revert.parcel.parcel import ParcelNote
 from runbook.snapshots.etcd_files.format.object_names import kind_of, parts_of
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
+from runbook.snapshots.etcd_files.objects.controlled import is_made_by
 from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.etcd_files.objects.index import Index
 from runbook.snapshots.etcd_files.objects.order import DEFINITIONS
@@ -34,6 +46,8 @@ PLAIN_KINDS = (
 _WHEN_DELETED = ("spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")
 _MAX_OBJECTS_TO_DELETE = 2000
 """So many new objects fit into the command that deletes them."""
+_SKEW = timedelta(seconds=2)
+"""Between the clocks of two API servers."""
 
 
 def holds_data(kind: str) -> bool:
@@ -51,6 +65,15 @@ def find_owner_uids(holders: Iterable[Json], find_owners: Callable[[Sequence[Jso
         uids.update(reference["uid"] for reference in references)
         holders = find_owners(references)
     return uids
+
+
+def find_owners_of_data(bodies: Sequence[Json]) -> set[str]:
+    """Return the UIDs of the owners of data, as far as these objects show them."""
+    by_uid = {body["metadata"].get("uid"): body for body in bodies}
+    return find_owner_uids(
+        (body for body in bodies if holds_data(id_of(body).kind)),
+        lambda references: (by_uid[reference["uid"]] for reference in references if reference["uid"] in by_uid),
+    )
 
 
 def read_owner_uids(candidates: Sequence[Json], now: Index, read: ReadObject) -> set[str]:
@@ -74,29 +97,28 @@ def takes_data_along(body: Json, owner_uids: Collection[str]) -> bool:
     return bool(holds_data(kind) or is_owner or is_finalized_by_operator)
 
 
-def describe_new_objects(
-    new: Sequence[Json], now: Index, read: ReadObject, *, is_after_restore: bool
-) -> Iterator[ParcelNote]:
-    """Yield the notes about the objects that the earlier state lacks. Only harmless ones get a command."""
-    if not new:
-        return
-    owner_uids = read_owner_uids(new, now, read)
-    harmless = [id_of(body) for body in new if not takes_data_along(body, owner_uids)]
-    with_data = [id_of(body) for body in new if takes_data_along(body, owner_uids)]
-    if is_after_restore:
-        saw = "the restore has brought these objects back, although somebody had deleted them"
-        do = "keep them if their deletion was the mistake, and delete only those that were deleted on purpose"
-    else:
-        saw = "these objects are new, and stay"
-        do = "delete them yourself if they are part of the mistake"
+def offer_deletion(harmless: Sequence[ObjectId], saw: str, do: str) -> ParcelNote:
+    """Return the note about new objects that stay, with the command that deletes them. None may take data along."""
     if len(harmless) > _MAX_OBJECTS_TO_DELETE:
         do += f" (the command has the first {_MAX_OBJECTS_TO_DELETE})"
-    if harmless:
-        command = format_deletion(harmless[:_MAX_OBJECTS_TO_DELETE])
-        yield ParcelNote(note_ids.NEW, f"{saw}: {list_briefly(harmless)}", do, [*map(str, harmless)], command=command)
-    if with_data:
-        do = "keep them until you know that nobody needs their data, because Kubernetes would erase it with them"
-        yield ParcelNote(note_ids.NEW_WITH_DATA, f"{saw}: {list_briefly(with_data)}", do, [*map(str, with_data)])
+    command = format_deletion(harmless[:_MAX_OBJECTS_TO_DELETE])
+    return ParcelNote(note_ids.NEW, f"{saw}: {list_briefly(harmless)}", do, [*map(str, harmless)], command=command)
+
+
+def is_made_by_owners(body: Json, owners: Iterable[Json]) -> bool:
+    """Return True if the controller of one of these owners has made an object, and would make it again."""
+    maker_uids = {owner["metadata"].get("uid") for owner in owners if not _is_adopted(body, owner)}
+    makers = [reference for reference in _list_references([body]) if reference["uid"] in maker_uids]
+    kind = id_of(body).kind
+    return bool(makers) if kind == LEASE else is_made_by(kind_in_etcd(kind), makers)
+
+
+def _is_adopted(body: Json, owner: Json) -> bool:
+    """Return True for an object that is older than its owner. A controller adopts the orphans that it selects."""
+    created, owner_created = (candidate["metadata"].get("creationTimestamp") for candidate in (body, owner))
+    if not (created and owner_created):
+        return False
+    return datetime.fromisoformat(created) + _SKEW < datetime.fromisoformat(owner_created)
 
 
 def _list_references(bodies: Iterable[Json]) -> Iterator[Json]:

@@ -7,12 +7,13 @@
 dir=$1 purpose=$2 scopes=$3
 shift 3
 tab=$(printf '\t')
-# Prints the index's items, field managers or scopes for this purpose.
+named=
+# Prints the index's items, field managers, named objects or scopes for this purpose.
 indexed() {
   index_tag=$1
   gzip -dc "$dir/objects.gz" 2>/dev/null | awk -F '\t' -v tag="$index_tag" -v purpose=",$purpose," '
     $0 == "end" { whole = 1; exit }
-    $1 == tag && index("," $2 ",", purpose) { print (tag == "item" ? $1 FS $3 : tag == "fields" ? $1 FS $3 FS $4 : $3 FS $4 FS $5) }
+    $1 == tag && index("," $2 ",", purpose) { print (tag == "item" ? $1 FS $3 : tag == "fields" || tag == "named" ? $1 FS $3 FS $4 : $3 FS $4 FS $5) }
     END { if (!whole) exit 9 }' && return
   [ "$?" != 9 ] || echo "$dir/objects.gz is missing or damaged" >&2
   return 1
@@ -34,6 +35,14 @@ if [ -n "$dir" ]; then
     unsure 1 sending unsure
     [ -s "$dir/created" ] || unsure 2 base.work rest.work limits.work
   fi
+  case $purpose in gates | new | neighbours)
+    named=$(indexed named) || exit
+    for file in "$dir/gates.work" "$dir/new.work" "$dir"/*.unfinished; do
+      [ ! -f "$file" ] ||
+        awk -F '\t' 'FILENAME ~ /unfinished$/ { print "unfinished" FS $0 } $1 == "removing" || $1 == "staying"' "$file" || exit
+    done
+    ;;
+  esac
   [ ! -f "$dir/created" ] || sed "s/^/created$tab/" "$dir/created" || exit
 fi
 # An aggregated API that is down makes kubectl fail, after it has printed all other kinds. Its error names the groups.
@@ -76,11 +85,18 @@ printf '%s\n' "$scopes" | while IFS=$tab read -r depth kinds namespace; do
   where=--all-namespaces fields=$meta optional= selector=
   [ "$depth" != optional ] || depth=meta optional=yes
   [ -z "$namespace" ] || where=--namespace=$namespace
-  [ "$depth" != whole ] || fields='{@}'
+  case $depth in whole | templates) fields='{@}' ;; esac
   [ "$depth" != managers ] || fields=$meta'{"\t"}{.metadata.managedFields}'
   [ "$depth" != readiness ] || fields=$meta$readiness selector=--selector=controller-revision-hash
   "$@" get "$resources" "$where" ${selector:+"$selector"} -o "jsonpath={range .items[*]}$depth{\"\\t\"}$fields{\"\\n\"}{end}" </dev/null || {
     code=$?
     [ -n "$optional" ] && [ "$code" = 1 ] || exit "$code"
   }
-done
+done || exit
+[ -n "$named" ] || exit 0
+# An object whose kind is no longer served is gone, and kubectl would fail for it.
+named=$(printf '%s\n' "$served" "$named" | awk -F '\t' '$1 == "served" { kinds[$2] } $1 == "named" && ($2 in kinds) { print $3 }') || exit
+[ -n "$named" ] || exit 0
+printf 'named\t'
+printf '%s\n' "$named" | "$@" get --ignore-not-found -f - -o 'jsonpath={@}' || exit
+echo

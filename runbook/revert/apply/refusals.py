@@ -5,7 +5,7 @@ kubectl prints only the reason and the message of the API server's answer, so th
 
 import re
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum, auto
 from typing import NamedTuple
 
@@ -16,6 +16,7 @@ from runbook.revert.apply.deletion_advice import PLAIN_KINDS
 from runbook.revert.parcel.helm import is_record_name
 from runbook.revert.parcel.item import ObjectId
 from runbook.revert.parcel.references import SECRET
+from runbook.snapshots.etcd_files.objects.decoding import Json
 
 _MAX_TEXT_LENGTH = 400
 _PREAMBLE = re.compile(r'error when \w+ "STDIN": ')
@@ -62,6 +63,34 @@ def parse_refusal(name: ObjectId, errors: str) -> Refusal:
 def list_busy_names(errors: str) -> set[str]:
     """Return the names of the objects for which kubectl has reported a conflict of versions."""
     return set(_CONFLICT.findall(errors))
+
+
+class NewGates(NamedTuple):
+    """The webhooks, policies, quotas and LimitRanges that a revert deletes before it sends any other request."""
+
+    bodies: Sequence[Json]
+
+    def count_refusals(self, errors: str, failed: Sequence[ObjectId]) -> int:
+        """Return how many of kubectl's errors about these objects come from one of the gates."""
+        namespaces = {"", *(name.namespace for name in failed)}
+        concerned = (body for body in self.bodies if body["metadata"].get("namespace", "") in namespaces)
+        patterns = [pattern for body in concerned for pattern in _list_signatures(body)]
+        lines = (line for line in errors.splitlines() if not line.startswith("Warning:"))
+        return sum(any(re.search(pattern, line) for pattern in patterns) for line in lines)
+
+
+def _list_signatures(gate: Json) -> Iterator[str]:
+    """Yield the patterns by which the API server names this gate in a refusal. It does not name a LimitRange."""
+    name = re.escape(gate["metadata"]["name"])
+    yield from (f'webhook "{re.escape(webhook["name"])}"' for webhook in gate.get("webhooks") or ())
+    if gate["kind"].endswith("AdmissionPolicy"):
+        yield f"[Pp]olicy '{name}'"
+    elif gate["kind"].endswith("AdmissionPolicyBinding"):
+        yield f"binding '{name}'"
+    elif gate["kind"] == "ResourceQuota":
+        yield f"quota: {name}[,:]"
+    elif gate["kind"] == "LimitRange":
+        yield r"(usage|ratio) per (Container|Pod|PersistentVolumeClaim) is"
 
 
 def describe_reasons(refused: Mapping[ObjectId, Refusal]) -> str:

@@ -12,10 +12,19 @@ from runbook.hosts.programs.commands import script
 from runbook.plan.step import Command, Target
 from runbook.revert.apply import cluster_objects, updates, work
 from runbook.revert.apply.cluster_objects import ClusterObjects
-from runbook.revert.apply.refusals import Refusal, list_busy_names, parse_refusal
+from runbook.revert.apply.refusals import NewGates, Refusal, list_busy_names, parse_refusal
 from runbook.revert.apply.updates import UpdateState
 from runbook.revert.parcel import parcel
-from runbook.revert.parcel.item import DEFINITION, NAMESPACE, POD, SERVICE_ACCOUNT, ObjectId, id_of, with_last_applied
+from runbook.revert.parcel.item import (
+    DEFINITION,
+    NAMESPACE,
+    POD,
+    SERVICE_ACCOUNT,
+    ObjectId,
+    id_of,
+    is_gate,
+    with_last_applied,
+)
 from runbook.revert.parcel.parcel import ObjectForm, compact_json
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
@@ -65,8 +74,10 @@ def rehearse(packed: bytes, cluster: ClusterObjects, ask: cluster_objects.Ask, t
         if state is UpdateState.CONFLICT:
             rehearsal.conflicts[update.id] = update.conflicting_fields
 
+    gates = NewGates(_read_removed_gates(packed))
     for verb, requests in (("replace", renewed), ("create", _find_creations(packed, cluster, redefined))):
-        for name in _find_refused(verb, requests, ask, target):
+        refused = {name: requests[name] for name in _find_refused(verb, requests, ask, target)}
+        for name in _find_refused_by_others(verb, refused, gates, ask, target):
             may_ask = len(rehearsal.refused) < _MAX_REASONS
             errors = _send(verb, {name: requests[name]}, ask, target)[1] if may_ask else ""
             rehearsal.refused[name] = Refusal() if list_busy_names(errors) else parse_refusal(name, errors)
@@ -117,6 +128,30 @@ def _find_refused(
     return refused
 
 
+def _read_removed_gates(packed: bytes) -> list[Json]:
+    words = {item.script_name for item in parcel.read_removed_items(packed) if is_gate(item.id.kind)}
+    return [body for word, body in parcel.read_bodies(packed) if word in words] if words else []
+
+
+def _find_refused_by_others(
+    verb: str, refused: Mapping[ObjectId, Json], gates: NewGates, ask: cluster_objects.Ask, target: Target
+) -> list[ObjectId]:
+    """Return the refused objects, without those that a gate refuses which the run deletes first.
+
+    An error need not name its object. So if only some errors are a gate's, each half of the objects is sent again.
+    """
+    if not (refused and gates.bodies):
+        return list(refused)
+    failed, errors = _send(verb, refused, ask, target)
+    excused_count = gates.count_refusals(errors, failed)
+    if not excused_count:
+        return failed
+    if excused_count >= len(failed):
+        return []
+    halves = ({name: refused[name] for name in half} for half in (failed[::2], failed[1::2]))
+    return [name for half in halves for name in _find_refused_by_others(verb, half, gates, ask, target)]
+
+
 def _send(
     verb: str, requests: Mapping[ObjectId, Json], ask: cluster_objects.Ask, target: Target
 ) -> tuple[list[ObjectId], str]:
@@ -141,7 +176,7 @@ def read_objects(bodies: Iterable[Json], ask: cluster_objects.Ask, target: Targe
         for batch in _split_into_batches(map(compact_json, some)):
             output = cluster_objects.require_output(ask(build_reading(target, batch)))
             try:
-                yield from updates.parse_live_objects(output).items()
+                yield from cluster_objects.parse_live_objects(output).items()
             except ValueError, LookupError:
                 raise ParseError("kubectl has printed no JSON") from None
 

@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from datetime import datetime, timedelta
 
 from runbook.base.text import list_briefly
 from runbook.base.untrusted import ParseError
@@ -10,11 +9,9 @@ from runbook.revert.apply import deletion_advice
 from runbook.revert.apply.cluster_objects import ClusterObjects, LiveObject
 from runbook.revert.apply.managers import is_edited_by_others
 from runbook.revert.apply.volumes import POLICY
-from runbook.revert.apply.work import ScriptChange
+from runbook.revert.apply.work import ScriptChange, deletion
 from runbook.revert.merge.erasure import RETAIN, is_erasing
 from runbook.revert.parcel.item import LEASE, NAMESPACE, SERVICE, SERVICE_ACCOUNT, VOLUME, ObjectId
-from runbook.revert.parcel.parcel import compact_json
-from runbook.snapshots.etcd_files.objects.controlled import is_made_by
 
 _HARMLESS_FINALIZERS = (
     *("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection", "batch.kubernetes.io/job-tracking"),
@@ -23,8 +20,6 @@ _HARMLESS_FINALIZERS = (
 )
 """Kubernetes' own finalizers, which delete nothing that was there before the run."""
 _IN_EVERY_NAMESPACE = (("ConfigMap", "kube-root-ca.crt"), (SERVICE_ACCOUNT, "default"))
-_SKEW = timedelta(seconds=2)
-"""Between the clocks of two API servers."""
 
 
 def remaining(view: ClusterObjects) -> list[LiveObject]:
@@ -64,11 +59,7 @@ def describe_objection(view: ClusterObjects) -> str:
 
 def _list_with_advice(view: ClusterObjects, objects: Sequence[LiveObject], condition: str) -> str:
     """Name the objects, and advise deleting them under this condition, unless that may erase data."""
-    bodies = {live.uid: live.body for live in view.live.values()}
-    owner_uids = deletion_advice.find_owner_uids(
-        (live.body for live in view.live.values() if deletion_advice.holds_data(live.id.kind)),
-        lambda references: (bodies[reference["uid"]] for reference in references if reference["uid"] in bodies),
-    )
+    owner_uids = deletion_advice.find_owners_of_data([live.body for live in view.live.values()])
     names = list_briefly(live.id for live in objects)
     if any(deletion_advice.takes_data_along(live.body, owner_uids) for live in objects):
         return f"{names} (Kubernetes would erase data with them, so keep them, and close the run)"
@@ -109,15 +100,8 @@ def delete_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
     for live in remaining(view):
         if live.uid in going_with_namespace or not view.find_lasting(live.id):
             continue
-        options = {
-            "apiVersion": "v1",
-            "kind": "DeleteOptions",
-            "propagationPolicy": "Background",
-            "preconditions": {"uid": live.uid},
-        }
         verb = "sweep" if live.id in parts else "delete"  # a controller would replace a part with the newest version
-        path = view.served[live.id.kind].path(live.id.namespace, live.id.name)
-        yield ScriptChange(live.id, f"{verb}\t{path}\t{compact_json(options)}\n")
+        yield deletion(view, live, verb)
 
 
 def _dependents_by_uid(view: ClusterObjects) -> dict[str, list[LiveObject]]:
@@ -159,15 +143,7 @@ def _is_derived(view: ClusterObjects, live: LiveObject, doomed: dict[str, LiveOb
         return True
     if live.id.kind == "Endpoints":
         return live.id._replace(kind=SERVICE) in view.live
-    makers = [owner for owner in live.owners if owner["uid"] in doomed and not _is_adopted(live, doomed[owner["uid"]])]
-    if live.id.kind == LEASE:  # that of a leader election expires by itself
-        return bool(makers or live.get("spec.leaseDurationSeconds"))
-    return is_made_by(view.served[live.id.kind].in_etcd, makers)
-
-
-def _is_adopted(live: LiveObject, owner: LiveObject) -> bool:
-    """Return True for an object that is older than its owner. A controller adopts the orphans that it selects."""
-    created, owner_created = (candidate.get("metadata.creationTimestamp") for candidate in (live, owner))
-    return bool(created and owner_created) and datetime.fromisoformat(created) + _SKEW < datetime.fromisoformat(
-        owner_created
-    )
+    if live.id.kind == LEASE and live.get("spec.leaseDurationSeconds"):  # that of a leader election expires by itself
+        return True
+    owners = [doomed[owner["uid"]].body for owner in live.owners if owner["uid"] in doomed]
+    return deletion_advice.is_made_by_owners(live.body, owners)

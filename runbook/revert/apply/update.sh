@@ -4,6 +4,7 @@
 # and kubectl with its flags. A line is as in objects.gz; see parcel.py. A refusal is no failure here, because the next
 # look at the objects shows what is left. An update that waits for a successor is sent only from a list of work.
 # A list of work also has a `patch` for each object, which is sent if the object has been written since the look.
+# Custom resources have the wave 5; see order.py.
 # shellcheck disable=SC2016 # the dollar signs are awk's
 : from update_records.sh records
 : from must.sh must
@@ -62,12 +63,27 @@ list_busy() {
     }
     $1 == "patch" && $3 == wave && !($2 in done) && ($4 in busy) { print $5 FS $6 }' "$list"
 }
+# The API server would prune the fields that a resource's present definition lacks. So the resources wait for the next
+# turn if their definition is still to be updated, and otherwise until every API server has loaded it.
+await_definitions() {
+  records "$tag" | must cut -f 1 >update.done
+  awk -F '\t' '
+    BEGIN { while ((getline <"update.done") > 0) done[$1] }
+    $3 ~ /^CustomResourceDefinition\// && !($3 in done) {
+      split($3, word, "/")
+      groups["\"apiVersion\":\"" substr(word[3], index(word[3], ".") + 1) "/"]
+    }
+    $1 == 5 { for (group in groups) if (index($5, group)) next }
+    { print }' update.open >update.wave && mv update.wave update.open || exit
+  if grep -q '^CustomResourceDefinition/' update.done && grep -q "^5$tab" update.open; then sleep 5; fi
+}
 : >update.refusals
 records "$tag" | must cut -f 1 >update.done
 if [ -n "$list" ]; then must cat -- "$list"; else must gzip -dc objects.gz; fi | awk -F '\t' -v tag="$tag" '
   BEGIN { while ((getline <"update.done") > 0) done[$1] }
   $1 == tag && !($2 in done) && $7 == "" { print $3 FS $5 FS $2 FS $6 FS $4 }' >update.open || exit
 for wave in $(must cut -f 1 update.open | must uniq); do
+  [ "$wave" != 5 ] || await_definitions
   awk -F '\t' -v wave="$wave" '$1 == wave && $2 != "inside" { print $5 }' update.open >update.wave || exit
   send "$tag" 100 "$@" replace --validate=false --field-manager=runbook -o "$printed"'{@}{"\tend\n"}'
   awk -F '\t' -v wave="$wave" '$1 == wave && $2 == "inside" { print $3 FS $4 FS $5 }' update.open >update.wave || exit

@@ -1,7 +1,7 @@
 """Which updates of a revert are left to do or to undo, from a look at the objects. Pure."""
 
 import json
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cached_property
@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from runbook.base.text import list_briefly
 from runbook.base.untrusted import ParseError
+from runbook.revert.apply.cluster_objects import parse_live_objects
 from runbook.revert.merge import marks
 from runbook.revert.merge.content import Reverted, overlay_change, revert_fields
 from runbook.revert.merge.json_patch import build_patch
@@ -178,13 +179,6 @@ def _parse_version(updates: dict[str, Update], tag: str, word: str, wave: str, t
     else:
         updates[word].replaced = body
     updates[word].lines[tag] = line
-
-
-def parse_live_objects(text: str) -> Mapping[ObjectId, Json]:
-    """Parse what `kubectl get` prints as JSON: nothing, one object, or a list. Raises ValueError and LookupError."""
-    document: Json = json.loads(text) if text.strip() else {"kind": "List", "items": []}
-    bodies = (document["items"] or ()) if document["kind"] == "List" else [document]
-    return {id_of(body): body for body in bodies}
 
 
 def format_work(look: str) -> str:

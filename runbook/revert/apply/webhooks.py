@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from runbook.hosts.programs.admission import format_policy_patch
 from runbook.revert.apply.cluster_objects import ClusterObjects
-from runbook.revert.parcel.scopes import WEBHOOKS
+from runbook.revert.parcel.item import WEBHOOKS
 
 _SUSPENDED = "runbook/suspended-webhooks"
 """The annotation has the names of the webhooks, separated by commas."""

@@ -72,6 +72,23 @@ def change(verb: str, argument: str, objects: Sequence[LiveObject]) -> ScriptCha
     return ScriptChange(objects[0].id, f"{verb}\t{argument}\t{''.join(map(compact_json, references))}\n")
 
 
+def deletion(
+    view: ClusterObjects, live: LiveObject, verb: str = "delete", *, exact_version: bool = False
+) -> ScriptChange:
+    """Return the line that deletes an object only if it still has this UID and, if asked, this resourceVersion."""
+    preconditions = {"uid": live.uid}
+    if exact_version:
+        preconditions["resourceVersion"] = live.get("metadata.resourceVersion")
+    options = {
+        "apiVersion": "v1",
+        "kind": "DeleteOptions",
+        "propagationPolicy": "Background",
+        "preconditions": preconditions,
+    }
+    path = view.served[live.id.kind].path(live.id.namespace, live.id.name)
+    return ScriptChange(live.id, f"{verb}\t{path}\t{compact_json(options)}\n")
+
+
 def retain_changes(view: ClusterObjects) -> Iterator[ScriptChange]:
     """Yield the change that keeps the volumes' data."""
     if released := volumes.find_endangered(view):

@@ -29,11 +29,11 @@ from runbook.revert.parcel.item import (
     POD,
     SERVICE,
     SERVICE_ACCOUNT,
+    WEBHOOKS,
     ObjectId,
     ParcelItem,
     addresses_of,
 )
-from runbook.revert.parcel.scopes import WEBHOOKS
 from runbook.snapshots.etcd_files.objects.order import Wave
 
 ADVICE_BY_VOLUME_FATE = {
@@ -179,6 +179,9 @@ class Undeletable(
                     "", saw, "if the result lists one of them as left out, fix the cause, and undelete it again"
                 )
             kubeconfig = node.paths.kubeconfig
+            for item in parcel.read_removed_items(plan.deleted_objects):
+                if item.id.kind in WEBHOOKS:  # it is deleted first, so it refuses nothing
+                    cluster.live.pop(item.id, None)
             warnings = (
                 *_warn_of_losses(cluster, to_create),
                 *_warn_of_hindrances(cluster, to_create, live.webhook_pods, kubeconfig),

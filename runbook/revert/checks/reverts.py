@@ -29,12 +29,14 @@ from runbook.revert.checks.beforehand import (
 from runbook.revert.merge import erasure, marks
 from runbook.revert.merge.content import content_digest
 from runbook.revert.parcel import parcel
-from runbook.revert.parcel.item import CONFLICT, ObjectId, ParcelItem, id_of
+from runbook.revert.parcel.item import CONFLICT, ObjectId, ParcelItem, id_of, is_gate
 from runbook.revert.parcel.scopes import Purpose
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
 _MAX_NAMES = 2000
 """Of each finding, in the journal."""
+_MAX_REMOVED = 100
+"""The question names so many of the objects that the run deletes."""
 _PARTIAL_FIRST = "to revert all other objects, add --partial, or set `partial: true` in the plan"
 _RESOLVE_CONFLICT = (
     "correct these objects by hand; to overwrite one instead, close this run, and then revert the object by its name, "
@@ -118,7 +120,8 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
             for item in changed
             if item.id in result.conflicts
         ]
-        if not (result.update_count or conflicts or work.to_create(cluster)):
+        removed = parcel.read_removed_items(plan.deleted_objects)
+        if not (result.update_count or conflicts or removed or work.to_create(cluster)):
             yield self.ok("", "all selected objects have their earlier content", NOTHING_TO_UNDELETE)
             return
         summary = parcel.read_summary(plan.deleted_objects)
@@ -131,11 +134,23 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
             yield self.ok("", saw, _list_names("restarts", restarted))
         if stateful := list_briefly(item.id for item in changed if item.may_have_stuck_pods):
             yield self.ok("", f"the run deletes the unready pods of {stateful} that have the mistake's template")
+        yield from self._describe_removals(removed)
         heading = "these conflicts are left alone, because they have changed again"
         for saw, do, names in _explain_conflicts(conflicts, heading):
             yield self.warns("", saw, do, _list_names("conflicts", names))
         if result.refused:
             yield self._report_refusals(plan, result.refused)
+
+    def _describe_removals(self, removed: Sequence[ParcelItem]) -> Iterator[Finding]:
+        """Name the new objects that the run deletes."""
+        gates = [item.id for item in removed if is_gate(item.id.kind)]
+        others = [item.id for item in removed if not is_gate(item.id.kind)]
+        for names, when in ((gates, "first, because they can block the rest"), (others, "last, if all else succeeds")):
+            if names:
+                saw = f"these objects are new, and are saved and deleted {when}: {list_briefly(names, _MAX_REMOVED)}"
+                yield self.ok("", saw, _list_names(note_ids.TO_REMOVE, names))
+        if finished := list_briefly(item.id for item in removed if item.has_finished):
+            yield self.ok("", f"a rollback does not create these again, because they would run again: {finished}")
 
     def _report_refusals(self, plan: Plan, refused: Mapping[ObjectId, Refusal]) -> Finding:
         saw = f"the API server refuses the earlier version of {list_briefly(refused)}{describe_reasons(refused)}"

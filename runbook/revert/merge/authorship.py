@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from runbook.plan.deployment_tools import find_tool
+from runbook.plan.deployment_tools import KUBERNETES_MANAGERS, find_tool
 from runbook.revert.merge.content import content_of
 from runbook.revert.merge.field_sets import Authors, find_shape
 from runbook.revert.merge.merging import ABSENT, Path, list_changes, value_at
@@ -36,6 +36,18 @@ def find_authorship(old: Json, new: Json) -> Authorship:
         old_entries = list(_list_entries_of_tools(old))
         is_deployed = any(entry not in old_entries for entry in _list_entries_of_tools(new))
     return Authorship(is_deployed, records)
+
+
+def is_edited(old: Json, new: Json) -> bool:
+    """Return True if anybody but Kubernetes has changed an object's content. An injected CA certificate is no edit."""
+    old_authors, new_authors = Authors(old), Authors(new)
+    new_content = content_of(new)
+    for path in list_changes(content_of(old), new_content, find_shape(old, new)):
+        managers = (old_authors if value_at(new_content, path) is ABSENT else new_authors).find(path)
+        is_automatic = bool(managers) and managers.issubset(KUBERNETES_MANAGERS)
+        if not (is_automatic or path[-1:] == ("caBundle",)):
+            return True
+    return False
 
 
 def was_deployed(body: Json) -> bool:

@@ -7,12 +7,13 @@ are the same in both states, so a revert does not take them back.
 import contextlib
 import itertools
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from runbook.base.errors import NoSuchState, Refused
 from runbook.plan.revision_list import RevisionList
 from runbook.revert.deletions.history import DeletionHistory
+from runbook.revert.merge.authorship import is_edited
 from runbook.revert.merge.field_sets import find_shape
 from runbook.revert.merge.merging import Merge
 from runbook.revert.parcel.helm import release_of_record
@@ -105,6 +106,10 @@ class ChangeStates(NamedTuple):
     before: Index
     after: Index
     last_writes: Mapping[bytes, int]
+    replacements: Collection[bytes]
+    """The objects that the change has created after somebody else had deleted one of the same name."""
+    edited_between: Collection[bytes]
+    """The objects that the change has created, and that somebody else has edited before its last write."""
 
 
 def read_change(revisions: RevisionList, open_at: Callable[[int], tuple[DeletionHistory, Index]]) -> ChangeStates:
@@ -132,7 +137,27 @@ def read_change(revisions: RevisionList, open_at: Callable[[int], tuple[Deletion
     last_writes = {key: version.revision for key, version in after.items()}
     after |= _hide_other_releases(indexes[0], last_writes)
     at_beginning = history.index(revisions.first - 1)
-    return ChangeStates(_PatchedIndex(at_beginning, before, undone), _PatchedIndex(indexes[0], after), last_writes)
+    created = {key: version for key, version in before.items() if not version.is_lasting(key)}
+    return ChangeStates(
+        _PatchedIndex(at_beginning, before, undone),
+        _PatchedIndex(indexes[0], after),
+        last_writes,
+        replacements={key for key, version in created.items() if version.revision not in revisions},
+        edited_between={key for key in created if _is_edited_between(key, spans[key])},
+    )
+
+
+def _is_edited_between(key: bytes, newest_first: Sequence[_Span]) -> bool:
+    """Return True if somebody has edited an object between two writes of the change, or if that is unknown."""
+    for later, earlier in itertools.pairwise(newest_first):
+        if not (earlier.after.is_lasting(key) and later.before.is_lasting(key)):
+            return False  # the earlier writes were to another object of this name
+        try:
+            if is_edited(earlier.after.read_body(key), later.before.read_body(key)):
+                return True
+        except Refused:
+            return True
+    return False
 
 
 def _find_earlier_state(key: bytes, newest_first: Sequence[_Span]) -> tuple[_Version, list[_Span]]:

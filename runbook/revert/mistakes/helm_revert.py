@@ -138,12 +138,10 @@ class _ReleaseReverter:
         """Take these releases' records out of the revert, because a release's history only grows."""
         reversal = self._reversal
         keys = {key for key in reversal.judged if helm.release_of_record(key) in releases}
-        for selected in (reversal.updates, reversal.deleted, reversal.conflicts, reversal.kept):
+        for selected in (reversal.updates, reversal.deleted, reversal.conflicts, reversal.kept, reversal.new):
             for key in keys:
                 selected.pop(key, None)
         reversal.already_back = [key for key in reversal.already_back if key not in keys]
-        names = {parts_of(key)[1:] for key in keys}
-        reversal.new = [body for body in reversal.new if id_of(body)[1:] not in names]
 
     def _revert(self, upgrade: _Upgrade) -> None:
         """Add the revision, or the task that takes its place. Raises RecordError."""
@@ -274,7 +272,7 @@ class _ReleaseReverter:
         """Helm takes all objects of a release back, also the conflicts and those that the revert does not select."""
         states = self._states
         releases: set[Release | None] = set()
-        created = list(self._reversal.new)
+        created = list(self._reversal.new.values())
         for key in states.now.live:
             is_new_custom_resource = wave_of(kind_of(key)) is Wave.CUSTOM and key not in states.wanted.live
             if not (kind_of(key) in _KINDS_WITH_DATA or is_new_custom_resource):

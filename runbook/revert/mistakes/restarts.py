@@ -56,7 +56,10 @@ def plan_restarts(reversal: Reversal, states: States, read: ReadObject) -> Resta
         if values.list_sources(versions.request):
             restarts.waits[key] = updates.LATER
     workloads_by_hand, pods_by_hand = [], []
+    removed = set(map(id_of, reversal.removed.values()))
     for name, stale in sorted(find_stale_pods(values, states, read).items()):
+        if name in removed:
+            continue
         key = key_of_workload(name)
         now = _read_whole(key, states, read) if name.kind in ROLLING_KINDS else {}
         update = reversal.updates.get(key) if now else None

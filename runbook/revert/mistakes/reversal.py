@@ -2,7 +2,7 @@
 
 import contextlib
 from collections import defaultdict
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import chain
@@ -12,13 +12,14 @@ from runbook.base.errors import Refused
 from runbook.plan import note_ids
 from runbook.plan.object_name import ObjectName
 from runbook.plan.repairs import ALL_OBJECTS
+from runbook.revert.apply.new_objects import Stay
 from runbook.revert.deletions import selection
 from runbook.revert.merge import authorship, content, erasure
 from runbook.revert.merge.content import Circumstances, KeptField
 from runbook.revert.merge.merging import Path
 from runbook.revert.mistakes.lost_work import Lineage
 from runbook.revert.parcel import roles
-from runbook.revert.parcel.item import CRON_JOB, ReadObject, controller_of, kind_with_group
+from runbook.revert.parcel.item import CRON_JOB, ObjectId, ReadObject, controller_of, kind_with_group
 from runbook.snapshots.comparison.changes import compare
 from runbook.snapshots.comparison.stamps import Stamp, is_written_by_cluster
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, matches, parts_of
@@ -52,8 +53,14 @@ class States:
     """Returns True if somebody has created this object since ``expected``."""
     lineage: Lineage | None = None
     """It is set for the work that a restore has lost."""
-    within: Container[bytes] | None = None
+    within: Collection[bytes] | None = None
     """The only keys that can be selected, if the indexes lack the others."""
+    is_change: bool = False
+    """The user has chosen these very writes, and not a window of time."""
+    replacements: Collection[bytes] = ()
+    """The objects that a change has created after somebody else had deleted one of the same name."""
+    edited_between: Collection[bytes] = ()
+    """The objects that a change has created, and that somebody else has edited before the change's last write."""
 
     @property
     def is_after_restore(self) -> bool:
@@ -103,7 +110,11 @@ class Reversal:
     conflicts: dict[bytes, Conflict] = field(default_factory=dict)
     kept: dict[bytes, list[KeptField]] = field(default_factory=dict)
     """The fields that keep their present values. Such an object need not have an update."""
-    new: list[Json] = field(default_factory=list)
+    new: dict[bytes, Json] = field(default_factory=dict)
+    removed: dict[bytes, Json] = field(default_factory=dict)
+    """Those of the new objects that the revert deletes."""
+    staying: Mapping[ObjectId, Stay] = field(default_factory=dict)
+    """Why the other new objects stay, if the revert was asked to delete them."""
     already_back: list[bytes] = field(default_factory=list)
     left_out: dict[str, set[bytes]] = field(default_factory=lambda: defaultdict(set))
     """By the reason."""
@@ -123,7 +134,7 @@ class Reversal:
     @property
     def is_empty(self) -> bool:
         """True if no object is selected."""
-        return not (self.updates or self.deleted or self.conflicts or self.already_back or self.kept)
+        return not (self.updates or self.deleted or self.conflicts or self.already_back or self.kept or self.removed)
 
 
 def is_kept_by_cluster(key: bytes) -> bool:
@@ -207,8 +218,17 @@ class ReversalFinder:
 
     def _note_if_new(self, key: bytes, now: Json) -> None:
         """Note an object that the earlier state lacks, if it still exists and somebody has deployed it."""
-        if now and roles.role_of(key, now, self._states.now) == roles.CREATED and self._may_be_deployed(key, now):
-            self._reversal.new.append(now)
+        if not now:
+            return
+        is_chosen = self._states.is_change and not controller_of(now["metadata"].get("ownerReferences"))
+        role = roles.role_of(key, now, self._states.now)
+        if role != roles.CREATED and not (role == controlled.FINISHED and is_chosen):
+            return
+        if self._may_be_deployed(key, now):
+            self._reversal.new[key] = now
+            self._reversal.judged.add(key)
+        elif is_chosen:
+            self._reversal.unattributed.append(key)
             self._reversal.judged.add(key)
 
     def _select(self, key: bytes, compared: _Compared) -> None:

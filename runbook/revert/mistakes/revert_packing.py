@@ -1,5 +1,6 @@
 """Turn what a revert has selected into a parcel, with the notes that the responder must read."""
 
+import copy
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import list_briefly, listed
@@ -7,19 +8,20 @@ from runbook.hosts.programs import add_ons
 from runbook.plan import note_ids
 from runbook.revert.apply import workloads
 from runbook.revert.apply.cluster_objects import Resource
-from runbook.revert.apply.deletion_advice import describe_new_objects
+from runbook.revert.apply.new_objects import has_finished
 from runbook.revert.deletions.deletion import capture
 from runbook.revert.deletions.packing import ParcelBuilder
 from runbook.revert.deletions.selection import read_or_empty
 from runbook.revert.merge import content, erasure, marks
 from runbook.revert.merge.kept_fields import describe_kept_fields
 from runbook.revert.merge.merging import format_path
+from runbook.revert.mistakes.created_objects import describe_new_objects
 from runbook.revert.mistakes.helm_revert import revert_releases
 from runbook.revert.mistakes.mistaken_revisions import MistakenRevisions
 from runbook.revert.mistakes.restarts import plan_restarts
 from runbook.revert.mistakes.reversal import Conflict, Reversal, States, Versions, is_kept_by_cluster
 from runbook.revert.parcel.helm import release_of_record
-from runbook.revert.parcel.item import CLAIM, CONFLICT, UPDATE, ParcelItem, ReadObject, digests, id_of
+from runbook.revert.parcel.item import CLAIM, CONFLICT, REMOVE, UPDATE, ParcelItem, ReadObject, digests, id_of
 from runbook.revert.parcel.parcel import SELECTED_AT, Packer, ParcelNote
 from runbook.snapshots.comparison.changes import Changes
 from runbook.snapshots.comparison.hazards import CRON_JOBS
@@ -63,7 +65,10 @@ def build_parcel(
         item = _pack_conflict(builder.packer, key, conflict)
         if item.id.kind == CLAIM:
             _note_lost_volume(item, conflict.request, read_or_empty(read, states.now, key), states)
-    builder.packer.add_summary({**_summarize(list(reversal.updates), created), SELECTED_AT: states.now.revision})
+    for key, body in reversal.removed.items():
+        _pack_removal(builder, key, body)
+    summary = _summarize(list(reversal.updates), created, list(reversal.removed))
+    builder.packer.add_summary({**summary, SELECTED_AT: states.now.revision})
     for note in (*helm_work.notes, *restarts.notes, *_find_notes(reversal, states, read)):
         builder.packer.add_note(note)
     return builder.build()
@@ -104,6 +109,14 @@ def _pack_update(packer: Packer, key: bytes, versions: Versions, successor: str)
     return item
 
 
+def _pack_removal(builder: ParcelBuilder, key: bytes, body: Json) -> None:
+    """Add a new object that the run deletes, with all that a rollback needs to create it again."""
+    item = builder.add_new(key, copy.deepcopy(body))
+    item.change = REMOVE
+    item.version = body["metadata"].get("resourceVersion", "")
+    item.has_finished = has_finished(body)
+
+
 def _pack_conflict(packer: Packer, key: bytes, conflict: Conflict) -> ParcelItem:
     item = ParcelItem(id_of(conflict.request), conflict.request["apiVersion"], wave_of(kind_of(key)))
     item.change = CONFLICT
@@ -128,14 +141,14 @@ def _path_of(key: bytes, body: Json) -> str:
     return Resource(kind_of(key), body["apiVersion"], bool(namespace)).path(namespace, name)
 
 
-def _summarize(updated: Sequence[bytes], created: Sequence[bytes]) -> Json:
+def _summarize(updated: Sequence[bytes], created: Sequence[bytes], removed: Sequence[bytes]) -> Json:
     """Count the objects, and find the hazards. An update keeps the status, so it starts no Job again."""
     deleted = sorted(created)
     jobs = [key for key in deleted if kind_of(key) == "jobs"]
-    summary = summarize(Changes(changed=updated, deleted=deleted))
+    summary = summarize(Changes(created=removed, changed=updated, deleted=deleted))
     # Helm's records are Secrets, but grant no access.
     risky_updates = [key for key in updated if not (key.startswith(CRON_JOBS) or release_of_record(key))]
-    risky_creations = [key for key in deleted if not release_of_record(key)]
+    risky_creations = [key for key in deleted if not (key.startswith(CRON_JOBS) or release_of_record(key))]
     summary["named"] = summarize(Changes(changed=risky_updates, deleted=risky_creations, unfinished_jobs=jobs))["named"]
     return summary
 
@@ -158,9 +171,9 @@ def _find_notes(reversal: Reversal, states: States, read: ReadObject) -> Iterato
     if names := [label(key) for key in reversal.emptied]:
         saw = f"these deleted volumes had the reclaim policy Delete, and do not come back: {list_briefly(names)}"
         yield ParcelNote("volumes-left-out", saw, "if their disks still exist, name the volumes too", names)
-    yield from describe_new_objects(reversal.new, states.now, read, is_after_restore=states.is_after_restore)
+    yield from describe_new_objects(reversal, states, read)
     bodies = [body for versions in reversal.updates.values() for body in (versions.wanted, versions.now)]
-    bodies += reversal.deleted.values()
+    bodies += [*reversal.deleted.values(), *reversal.removed.values()]
     if tools := add_ons.find_managing_tools(name for body in bodies for name in _list_marks(body)):
         saw = (
             f"some of the objects are managed by {listed(tools)}, which will repeat the mistake unless Git is corrected"

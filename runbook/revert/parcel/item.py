@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from runbook.plan.object_name import ObjectName
 from runbook.snapshots.etcd_files.objects import cleaning
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 from runbook.snapshots.etcd_files.objects.decoding import Decoded, Json
@@ -48,6 +49,14 @@ CONTROLLER_ANNOTATIONS = (
 )
 UPDATE, CONFLICT = "update", "conflict"
 """What a revert does with an object that it does not create: it updates the object, or must leave it alone."""
+REMOVE = "remove"
+"""Or it deletes the object, because the mistake has created it."""
+_ADMISSION = "admissionregistration.k8s.io"
+WEBHOOKS = tuple(f"{kind}WebhookConfiguration.{_ADMISSION}" for kind in ("Validating", "Mutating"))
+_OTHER_GATES = ("NetworkPolicy.networking.k8s.io", "ResourceQuota", "LimitRange")
+BINDINGS = tuple(f"{kind}.rbac.authorization.k8s.io" for kind in ("RoleBinding", "ClusterRoleBinding"))
+REFERRING_KINDS = (POD, CRON_JOB, *AVAILABLE_FIELDS, *BINDINGS)
+"""The built-in kinds whose objects need other objects by name."""
 
 
 class ObjectId(NamedTuple):
@@ -64,6 +73,17 @@ class ObjectId(NamedTuple):
 def kind_with_group(body: Json) -> str:
     """Return the kind of an object, or of a reference to an owner."""
     return ".".join(filter(None, (body["kind"], body["apiVersion"].rpartition("/")[0])))
+
+
+def kind_in_etcd(kind: str) -> str:
+    """Return a built-in kind's name in etcd, such as ``pods``. Any other kind keeps its group after a dot."""
+    name, _, group = kind.lower().partition(".")
+    return ObjectName(name, group).built_in_kind or kind.lower()
+
+
+def is_gate(kind: str) -> bool:
+    """Return True for a kind whose objects can block requests or traffic: webhooks, policies, quotas and limits."""
+    return kind in _OTHER_GATES or kind.endswith(f".{_ADMISSION}")
 
 
 def id_of(body: Json) -> ObjectId:
@@ -127,7 +147,7 @@ class ParcelItem:
     ready_for: int = 0
     """For a DaemonSet's pod: the seconds for which it must be ready before the DaemonSet may see it."""
     change: str = ""
-    """``UPDATE`` or ``CONFLICT`` for an object that a revert does not create."""
+    """``UPDATE``, ``CONFLICT`` or ``REMOVE`` for an object that a revert does not create."""
     content: str = ""
     replaced_content: str = ""
     """For such an object: the digests of the content that it shall have, and of the content that it had."""
@@ -137,6 +157,10 @@ class ParcelItem:
     """For a conflict: the fields that have a third value."""
     replaced_managers: str = ""
     """The name of the field managers that a rollback gives back to it."""
+    version: str = ""
+    """For an object to remove: the resourceVersion of the saved content."""
+    has_finished: bool = False
+    """For a Job or a Pod to remove: it has ended, so a rollback does not create it again."""
 
     @property
     def may_have_stuck_pods(self) -> bool:
@@ -147,6 +171,12 @@ class ParcelItem:
     def is_only_restarted(self) -> bool:
         """True for a Deployment that has no field to revert."""
         return self.is_restarted and not self.paths
+
+    @property
+    def reference(self) -> Json:
+        """What kubectl needs to find the object."""
+        metadata = {"namespace": self.id.namespace, "name": self.id.name}
+        return {"apiVersion": self.api_version, "kind": self.id.kind.partition(".")[0], "metadata": metadata}
 
     @property
     def script_name(self) -> str:

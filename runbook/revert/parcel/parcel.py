@@ -6,6 +6,7 @@ It is compressed text. Each line has a tag and further fields, separated by tabs
     item    PURPOSES  JSON                a ``ParcelItem``, and the looks that need it
     scope   PURPOSE   DEPTH  KINDS  NS    what that look lists
     fields  PURPOSES  NAME   JSON         field managers, which items share
+    named   PURPOSES  KIND   JSON         an object that those looks read by its name
     needs   TAG       WORD                this object has a line with that tag
     end                                   of the index; a look unpacks no further
     note    JSON                          what the responder must know
@@ -23,6 +24,7 @@ APPLIED is kubectl's last applied configuration, which `kubectl replace` would o
 kubectl cannot set it either, APPLIED is `inside`, and the whole object is sent to its PATH in the API.
 The lines of a Helm record end with a further WORD. That is the new revision, before which the record is not superseded.
 Those of a workload may end with what its update waits for; see ``apply.updates``.
+An object that a revert deletes has the same lines as one that it creates, because a rollback creates it again.
 """
 
 import gzip
@@ -36,7 +38,7 @@ from itertools import takewhile
 
 from runbook.base import formats
 from runbook.revert.parcel import scopes
-from runbook.revert.parcel.item import ObjectId, ParcelItem, digest, last_applied, with_last_applied
+from runbook.revert.parcel.item import REMOVE, ObjectId, ParcelItem, digest, last_applied, with_last_applied
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED, field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
@@ -145,9 +147,11 @@ class Packer:
             purposes = ",".join(purpose for purpose in scopes.Purpose if scopes.scopes_for(purpose, item))
             set_fields = {name: value for name, value in vars(item).items() if value}
             yield f"item\t{purposes}\t{compact_json(set_fields)}"
+            if item.change == REMOVE:
+                yield f"named\t{purposes}\t{item.id.kind}\t{compact_json(item.reference)}"
         for purpose in scopes.Purpose:
             yield from (f"scope\t{purpose}\t{scope}" for scope in scopes.lines(purpose, self.items.values()))
-        purposes = f"{scopes.Purpose.MANAGERS},{scopes.Purpose.LIMITS}"
+        purposes = ",".join((scopes.Purpose.MANAGERS, scopes.Purpose.LIMITS, scopes.Purpose.GATES, scopes.Purpose.NEW))
         yield from (f"fields\t{purposes}\t{name}\t{text}" for name, text in self._managers.items())
         yield from (*self._needs, "end")
 
@@ -180,7 +184,12 @@ def read_items(packed: bytes) -> list[ParcelItem]:
 
 def read_changed_items(packed: bytes) -> list[ParcelItem]:
     """Return the items that a revert updates, and its conflicts."""
-    return [item for item in _read_all_items(packed) if item.change]
+    return [item for item in _read_all_items(packed) if item.change not in ("", REMOVE)]
+
+
+def read_removed_items(packed: bytes) -> list[ParcelItem]:
+    """Return the items that a revert deletes."""
+    return [item for item in _read_all_items(packed) if item.change == REMOVE]
 
 
 def _read_all_items(packed: bytes) -> Iterator[ParcelItem]:

@@ -7,24 +7,28 @@ from typing import NamedTuple, assert_never
 
 from runbook.revert.parcel.item import (
     API_SERVICE,
+    BINDINGS,
     CLAIM,
     CRON_JOB,
     JOB,
     LEASE,
     NAMESPACE,
     POD,
+    REFERRING_KINDS,
+    REMOVE,
     ROLLING_KINDS,
     SERVICE,
     SERVICE_ACCOUNT,
     UPDATE,
     VOLUME,
+    WEBHOOKS,
     ParcelItem,
+    is_gate,
     kind_with_group,
 )
 from runbook.snapshots.etcd_files.objects.order import Wave
 
 ALL = "*"
-WEBHOOKS = tuple(f"{kind}WebhookConfiguration.admissionregistration.k8s.io" for kind in ("Validating", "Mutating"))
 _MAX_SINGLE_NAMESPACES = 3
 """Up to so many namespaces are listed one by one."""
 
@@ -46,6 +50,13 @@ class Purpose(StrEnum):
     UNDO = "undo"
     UPDATED = "updated"
     STUCK_PODS = "stuck-pods"
+    GATES = "gates"
+    NEW = "new"
+    NEIGHBOURS = "neighbours"
+
+
+REMOVING = (Purpose.GATES, Purpose.NEW, Purpose.NEIGHBOURS)
+"""These looks show the whole objects that a revert deletes. The last one also shows what may need those objects."""
 
 
 class Scope(NamedTuple):
@@ -60,6 +71,8 @@ class Scope(NamedTuple):
     """The metadata has the field managers too."""
     readiness: bool = False
     """Only the pods that have a revision, each with that revision, its readiness, and its ephemeral volumes."""
+    templates: bool = False
+    """The whole objects, which keep their pod templates."""
 
     @property
     def depth(self) -> str:
@@ -68,6 +81,8 @@ class Scope(NamedTuple):
             return "optional"
         if self.managers:
             return "managers"
+        if self.templates:
+            return "templates"
         if self.readiness:
             return "readiness"
         return "whole" if self.in_full else "meta"
@@ -78,6 +93,8 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
     kind, namespace, _ = item.id
     if item.left_out:
         return [Scope(kind, namespace)] if purpose is Purpose.WORK else []
+    if item.change == REMOVE:
+        return _scopes_for_removal(purpose, item)
     if item.change:
         return _scopes_for_update(purpose, item)
     object_scope = Scope(kind, namespace, in_full=kind in (NAMESPACE, CLAIM, VOLUME))
@@ -135,7 +152,7 @@ def scopes_for(purpose: Purpose, item: ParcelItem) -> list[Scope]:
                 below = [Scope(ALL, item.id.name), Scope(LEASE, item.id.name, in_full=True), Scope(ALL, optional=True)]
             with_managers = object_scope._replace(managers=not (object_scope.in_full or item.part))
             return [with_managers, *below, Scope(VOLUME, in_full=True)]
-        case Purpose.UPDATED | Purpose.STUCK_PODS:
+        case Purpose.UPDATED | Purpose.STUCK_PODS | Purpose.GATES | Purpose.NEW | Purpose.NEIGHBOURS:
             return []
         case _:
             assert_never(purpose)
@@ -152,6 +169,23 @@ def _scopes_for_update(purpose: Purpose, item: ParcelItem) -> list[Scope]:
     if purpose is Purpose.MANAGERS and has_managers:
         return [Scope(item.id.kind, item.id.namespace, managers=True)]
     return [Scope(item.id.kind, item.id.namespace)] if purpose is Purpose.UPDATED else []
+
+
+def _scopes_for_removal(purpose: Purpose, item: ParcelItem) -> list[Scope]:
+    """Return the same for an object that a revert deletes. The object itself is read by its name.
+
+    An object without a namespace may have dependents in any, and that list is too long to ask for.
+    """
+    kind, namespace, _ = item.id
+    if purpose is Purpose.NEIGHBOURS:
+        if is_gate(kind):
+            return [Scope(NAMESPACE)]
+        users = REFERRING_KINDS if namespace else BINDINGS
+        dependents = [Scope(ALL, namespace, optional=True)] if namespace else []
+        return [Scope(NAMESPACE), *dependents, *(Scope(user, namespace, templates=True) for user in users)]
+    if purpose is (Purpose.GATES if is_gate(kind) else Purpose.NEW):
+        return [Scope(NAMESPACE), *(Scope(kind_with_group(owner), namespace) for owner in item.owners)]
+    return []
 
 
 def lines(purpose: Purpose, items: Iterable[ParcelItem]) -> Iterator[str]:

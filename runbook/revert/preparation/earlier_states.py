@@ -18,12 +18,12 @@ from runbook.plan.repairs import Revert
 from runbook.plan.revision_list import RevisionList
 from runbook.plan.times import parse_time
 from runbook.revert.apply import cluster_objects
-from runbook.revert.apply.deletion_advice import describe_new_objects
 from runbook.revert.deletions import selection
 from runbook.revert.deletions.history import DeletionHistory
 from runbook.revert.merge import marks
 from runbook.revert.mistakes import revert_packing
 from runbook.revert.mistakes.change_states import read_change
+from runbook.revert.mistakes.created_objects import choose_removals, describe_new_objects
 from runbook.revert.mistakes.lost_work import find_lineage
 from runbook.revert.mistakes.reversal import Reversal, ReversalFinder, States
 from runbook.revert.parcel import parcel
@@ -87,6 +87,8 @@ class RevertReader:
         read = self._sources.reader.object
         states = self._with_revocations(states)
         reversal = ReversalFinder(states, read, partial=is_partial).find(self._resolve_names(states))
+        if self._entry.delete_new:
+            choose_removals(reversal, states, read)
         self._require_selection(reversal, states)
         recorded = RecordingReader(read)
         packed = revert_packing.build_parcel(reversal, states, recorded, self._sources.keys, partial=is_partial)
@@ -147,6 +149,9 @@ class RevertReader:
             ),
             lineage=saved.lineage,
             within=saved.keys,
+            is_change=bool(entry.revisions),
+            replacements=saved.replacements,
+            edited_between=saved.edited_between,
         )
         notes = [ParcelNote(**note) for note in saved.notes if note["id"] != "kept"]
         source = notes.pop(0).saw if notes else f"the objects in {copy.path}"
@@ -218,6 +223,9 @@ class RevertReader:
                 key, own_history, change.after, change.last_writes.get(key, 0)
             ),
             within=change.last_writes,
+            is_change=True,
+            replacements=change.replacements,
+            edited_between=change.edited_between,
         )
         return states, notes
 
@@ -296,7 +304,7 @@ class RevertReader:
             message = f"there is nothing to bring back in {targets}: the restore has lost no selected change there"
         error = FinalRefusal(message, reference="revert-empty")
         read = self._sources.reader.object
-        for note in describe_new_objects(reversal.new, states.now, read, is_after_restore=states.is_after_restore):
+        for note in describe_new_objects(reversal, states, read):
             error.message += f"; {note.saw}"
             if note.command:
                 error.next = (NextStep(note.command, note.do),)

@@ -52,6 +52,8 @@ def build_copy(
         ended_jobs=[key for key in keys if kind_of(key) == "jobs" and states.has_job_ended(key)],
         created_again=[key for key in reversal.conflicts if states.was_created_again(key)],
         lineage=states.lineage,
+        replacements=states.replacements,
+        edited_between=states.edited_between,
     )
 
 

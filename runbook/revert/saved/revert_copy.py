@@ -38,6 +38,8 @@ class RevertCopy:
     lineage: Lineage | None = None
     notes: Sequence[Json] = ()
     """The notes about the sources."""
+    replacements: Collection[bytes] = ()
+    edited_between: Collection[bytes] = ()
 
     def has_object(self, name: ObjectName) -> bool:
         """Return True if this names one of the saved objects, and nothing that goes with it."""
@@ -61,6 +63,8 @@ class RevertCopy:
             "created_again": _to_texts(self.created_again),
             "lineage": asdict(self.lineage) if self.lineage else None,
             "notes": self.notes,
+            "replacements": _to_texts(self.replacements),
+            "edited_between": _to_texts(self.edited_between),
         }
         return b"".join([compact_json(head).encode(), b"\n", *parts.values()])
 
@@ -87,6 +91,8 @@ class RevertCopy:
             _to_keys(head["created_again"]),
             Lineage(lineage["restored_through"], lineage["forked_at"]) if lineage else None,
             head["notes"],
+            _to_keys(head.get("replacements", ())),
+            _to_keys(head.get("edited_between", ())),
         )
 
 

@@ -45,7 +45,7 @@ def format_remainder(history: RunHistory) -> list[str]:
 def undelete_shortfalls(history: RunHistory) -> list[Finding]:
     """Return the findings that name objects which are missing or differ, once the run has ended."""
     return (
-        [finding for finding in history.findings if finding.data.get(NOT_BACK)]
+        [finding for finding in history.last_findings if finding.data.get(NOT_BACK)]
         if history.status in UNDELETE_ENDED
         else []
     )
@@ -53,7 +53,7 @@ def undelete_shortfalls(history: RunHistory) -> list[Finding]:
 
 def undelete_doubts(history: RunHistory) -> list[Finding]:
     """Return the warnings that the objects may be the wrong ones. With ``--yes``, nobody has read them."""
-    findings = history.findings if history.status in UNDELETE_ENDED else []
+    findings = history.last_findings if history.status in UNDELETE_ENDED else []
     return list(
         {finding.saw: finding for finding in findings if finding.do and finding.data.get("about") in _DOUBTS}.values()
     )
@@ -70,7 +70,7 @@ def list_tasks(history: RunHistory) -> list[dict[str, str]]:
     if history.status not in UNDELETE_ENDED or history.closed:
         return []
     tasks = {}
-    for finding in history.findings:
+    for finding in history.last_findings:
         match finding.data.get(TASK):
             case [str(why), str(command)]:
                 tasks[command or why] = {"why": printable(why), "on": "", "command": printable(command), "when": ""}
@@ -94,7 +94,7 @@ def _left_alone_tasks(history: RunHistory) -> list[dict[str, str]]:
 
 def list_objects(history: RunHistory) -> list[dict[str, str]]:
     """Return each object's ``name`` and ``outcome``. The verification comes last, so its word counts."""
-    outcomes = {name: outcome for finding in history.findings for name, outcome in _list_outcomes(finding)}
+    outcomes = {name: outcome for finding in history.last_findings for name, outcome in _list_outcomes(finding)}
     return [{"name": printable(name), "outcome": outcome} for name, outcome in sorted(outcomes.items())]
 
 
@@ -102,7 +102,7 @@ def _list_outcomes(finding: Finding) -> Iterator[tuple[str, str]]:
     outcome_by_key = {NOT_BACK: "not as before"}
     if finding.check == check_ids.UNDELETED:
         outcome_by_key["uids"] = "created"
-    elif finding.data.get("about") == note_ids.DELETED_PODS:
+    elif finding.data.get("about") in (note_ids.DELETED_PODS, note_ids.REMOVED):
         outcome_by_key["names"] = "deleted"
     elif finding.check == check_ids.REVERTED:
         outcome_by_key["names"] = "updated"

@@ -19,14 +19,15 @@ _LINES_PER_OBJECT = 4
 
 
 def format_differences(plan: Plan) -> list[str]:
-    """Return each object that a revert creates, and each field that it changes."""
+    """Return each object that a revert creates or deletes, and each field that it changes."""
     if not cluster_objects.revert_entries(plan):
         return []
     lines = [
         *(f"+ {item.id}" for item in parcel.read_items(plan.deleted_objects)),
+        *(f"- {item.id}" for item in parcel.read_removed_items(plan.deleted_objects)),
         *format_fields(plan.deleted_objects),
     ]
-    heading = "WHAT THE REVERT CHANGES, from now to afterwards (+ is created if it is missing)"
+    heading = "WHAT THE REVERT CHANGES, from now to afterwards (+ is created if it is missing, - is deleted)"
     return [heading, *map(visible, lines), ""] if lines else []
 
 

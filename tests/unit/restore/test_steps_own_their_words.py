@@ -9,7 +9,7 @@ from runbook.plan.step import Effect
 from runbook.restore.steps.protect import with_edit_steps
 
 ROOT = Path(runbook.__file__).parent
-STEP_FILES = re.compile(r"(restore|repair)/(?!checks/)|revert/(steps|sequence)\.py")
+STEP_FILES = re.compile(r"(restore|repair)/(?!checks/)|revert/(steps|removal_steps|sequence)\.py")
 
 
 def test_no_step_is_named_outside_the_procedures() -> None:

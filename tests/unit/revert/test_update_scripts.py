@@ -14,6 +14,7 @@ from runbook.revert.parcel import parcel
 from runbook.revert.parcel.item import ParcelItem, id_of
 from runbook.revert.parcel.scopes import Purpose
 from runbook.snapshots.etcd_files.objects.cleaning import LAST_APPLIED
+from runbook.snapshots.etcd_files.objects.order import Wave
 from tests.support.deleted_shop import PLAN, make_object
 from tests.unit.revert.test_scripts import run
 
@@ -108,3 +109,20 @@ def test_a_patch_may_be_larger_than_an_argument(tmp_path):
     kubectl = ("sh", "-c", f'for file; do :; done; cp "$file" {tmp_path}/sent')
     assert run(cluster_objects.CHANGE, work, *kubectl).returncode == 0
     assert (tmp_path / "sent").read_text().strip() == patch
+
+
+def test_a_resource_waits_while_its_definition_is_not_updated(tmp_path):
+    packer = parcel.Packer()
+    other_group = make_object("Book", "other") | {"apiVersion": "other.example.com/v1"}
+    definition = make_object("CustomResourceDefinition", "books.example.com")
+    for body, wave in (
+        (definition, Wave.SCOPES),
+        (make_object("Book", "atlas"), Wave.CUSTOM),
+        (other_group, Wave.CUSTOM),
+    ):
+        packer.add_update(ParcelItem(id_of(body), body["apiVersion"], wave), (body, "/api"), (body, "/api"))
+    (tmp_path / parcel.FILE).write_bytes(packer.finish())
+    refusing_kubectl = ("sh", "-c", "cat >>sent; exit 1")
+    assert run(cluster_objects.UPDATE, tmp_path, parcel.REVERT, "", *refusing_kubectl).returncode == 0
+    sent = [json.loads(line)["metadata"]["name"] for line in (tmp_path / "sent").read_text().splitlines()]
+    assert sent == ["books.example.com", "other"]

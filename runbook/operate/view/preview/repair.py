@@ -122,7 +122,9 @@ def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:
     elif joining := listed(repair.target for repair in plan.repair if repair.adds_member):
         lost.append(f"none of the cluster's data; any old data on {joining} is set aside")
     if any(isinstance(repair, Revert) for repair in plan.repair):
-        lost.append("only the values that the revert replaces. A rollback brings them back")
+        deletes = any(isinstance(repair, Revert) and repair.delete_new for repair in plan.repair)
+        new = ", and the new objects that it deletes" if deletes else ""
+        lost.append(f"only the values that the revert replaces{new}. A rollback brings them back")
     if any(repair.defragments for repair in plan.repair):
         lost.append("etcd's old revisions, which are compacted")
     return "; ".join(lost) or "no data, because this repair replaces no member's data"

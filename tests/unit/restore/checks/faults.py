@@ -325,6 +325,12 @@ def reverting(*replies: Result) -> Fault:
     return Fault(plan, replies=replies, answer=lambda _, command: refusal if command.input else listing)
 
 
+def revert_that_deletes(_: FaultSetup) -> Fault:
+    """The API server does not answer after a revert that deletes new objects."""
+    entry = "revert: /registry/, from: 'member://freshest?until=4', revisions: '5', through: '5', deleteNew: true"
+    return Fault(repair(entry), answer=lambda *_: NO)
+
+
 def workload_without_secret(_: FaultSetup) -> Fault:
     """A deleted Deployment needs a Secret that the cluster lacks."""
     pod = {"containers": [{"name": "web", "envFrom": [{"secretRef": {"name": "db"}}]}]}
@@ -454,6 +460,7 @@ GUARDED = {
     "bundle-fits": Row("does not fit", lambda bench: Fault(fresh_hosts(bench, files=bundles.OTHERS))),
     "undeletable": Row("cannot list the objects", lambda _: undeleting(YES, NO)),
     "undeleted": Row("cannot list the objects", lambda _: undeleting(NO)),
+    "new-objects-gone": Row("cannot list the objects", revert_that_deletes),
     "reverted": Row("cannot list the objects", lambda _: reverting(NO, NO)),
     "undeleted-work": Row("fewer available pods", workload_without_pods),
     "former-manifests": Row("--force-new-cluster", partial(former_manifest, former.flag("--force-new-cluster"))),
