@@ -1,6 +1,6 @@
 """Judge a change by the fields that it has written. Without both versions of an object in the log, the answer is no."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from runbook.revert.changes.change import CREATED, DEFINITIONS, Change
 from runbook.revert.changes.values import Place, ReadValue, list_values, read_object, select_content
@@ -8,6 +8,8 @@ from runbook.snapshots.etcd_files.format.object_names import kind_of
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
+
+_REPLICAS = ("spec", "replicas")
 
 
 def is_undone(change: Change, reverts: Sequence[Change], read_value: ReadValue) -> bool:
@@ -33,8 +35,19 @@ def _has_put_back(first: LogEvent, last: LogEvent, revert: LogEvent, read_value:
     if len(versions) < len(entries):
         return False
     before, after, now = versions
-    changed = [place for place in before | after if before.get(place) != after.get(place)]
-    return all(now.get(place) == before.get(place) for place in changed)
+    return all(now.get(place) == before.get(place) for place in _list_changed(before, after))
+
+
+def is_scaling(write: LogEvent, read_value: ReadValue) -> bool:
+    """Return True if a write has changed only the replicas, as an autoscaler does: not to zero."""
+    before, after = (read_object(read_value, entry, write.key) for entry in (write.previous_entry, write.entry))
+    if not (before and after and field_at(after, _REPLICAS)):
+        return False
+    return _list_changed(_list_fields(before), _list_fields(after)) == [_REPLICAS]
+
+
+def _list_changed(before: Mapping[Place, object], after: Mapping[Place, object]) -> list[Place]:
+    return [place for place in {**before, **after} if before.get(place) != after.get(place)]
 
 
 def _list_fields(body: Json) -> dict[Place, object]:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from runbook.plan.deployment_tools import HELM, KUBERNETES_MANAGERS, PULUMI, find_tool
 from runbook.revert.changes.change import Application
+from runbook.revert.changes.contents import is_scaling
 from runbook.revert.changes.metadata import FieldManager, Metadata, is_same_content, parse_metadata
 from runbook.revert.changes.values import ReadValue, list_values
 from runbook.revert.merge.marks import RUNBOOK_MANAGER
@@ -38,6 +39,8 @@ _APPLICATION_MARKS = {
 }
 """The labels or annotations with which a tool marks the objects of one release or application."""
 _ARGO_CD = "Argo CD"
+SCALER = "scale"
+"""The writer of a scaling that has left no manager. The API server records none if nobody manages the replicas."""
 APPLY_SET = "ApplySet"
 _APPLY_SET_LABELS = ("applyset.kubernetes.io/part-of", "applyset.kubernetes.io/id")
 """The label of an ApplySet's objects, and that of its parent."""
@@ -157,6 +160,9 @@ class Witness:
         """Return the field manager that has written a value."""
         managers = [manager for manager in metadata.managers if manager.name != "before-first-apply"]
         if previous := self._read_metadata(event.previous_entry, event.key):
+            has_scaled = metadata.generation != previous.generation and metadata.managers == previous.managers
+            if has_scaled and not any(one.is_scaler for one in managers) and is_scaling(event, self._read_value):
+                return FieldManager(SCALER, 0, "scale")
             return _find_later_writer(metadata._replace(managers=tuple(managers)), previous, event.time)
         earliest = event.time - _MAX_MANAGER_AGE
         if event.verb != "create":  # a time from before the log is that of an earlier write

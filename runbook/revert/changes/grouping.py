@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from runbook.plan.deployment_tools import HELM, KUBECTL, PULUMI, find_tool
 from runbook.revert.changes.change import DEFINITIONS, Application, Change, find_namespace
-from runbook.revert.changes.evidence import APPLY_SET, Evidence, Origin, Witness
+from runbook.revert.changes.evidence import APPLY_SET, SCALER, Evidence, Origin, Witness
 from runbook.revert.changes.releases import Releases, parse_record
 from runbook.revert.changes.values import ReadValue
 from runbook.revert.merge.marks import RUNBOOK_MANAGER
@@ -201,8 +201,8 @@ class _Grouper:
             self.operator_writes.append(event)
             return False
         is_hook = find_tool(evidence.manager) == HELM and not evidence.application
-        if is_hook or not evidence.manager:
-            applications = frozenset() if is_hook else evidence.applications
+        if is_hook or evidence.manager in ("", SCALER):
+            applications = frozenset() if evidence.manager else evidence.applications
             self._unsigned.append(_Unsigned(event, evidence.manager, applications))
         else:
             self._add_put(event, evidence)

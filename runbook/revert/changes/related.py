@@ -11,6 +11,7 @@ from typing import NamedTuple
 from runbook.plan.deployment_tools import HELM, KUBECTL, find_tool
 from runbook.revert.changes.change import Change, find_namespace
 from runbook.revert.changes.contents import is_undone, list_damaged_changes
+from runbook.revert.changes.evidence import SCALER
 from runbook.revert.changes.grouping import Grouping
 from runbook.revert.changes.values import ReadValue
 from runbook.revert.merge.marks import RUNBOOK_MANAGER
@@ -100,7 +101,7 @@ class Relations:
                 continue
             if not other.tool and _is_in_reach(own, other):
                 yield other.change, f"its writer is unknown, and it was made at about the time of change {number}"
-            elif other.tool and other.tool == own.tool and _may_be_one_command(own, other):
+            elif _may_be_one_command(own, other):
                 yield other.change, f"it was made by the same tool as change {number}, at about the same time"
 
     def _list_waves(self, own: _Traits, members: Collection[Change]) -> Iterator[tuple[Change, str]]:
@@ -154,7 +155,12 @@ def _is_in_reach(own: _Traits, other: _Traits) -> bool:
 
 
 def _may_be_one_command(own: _Traits, other: _Traits) -> bool:
-    """Judge two changes of the same tool that are near in time."""
+    """Return True if two changes that are near in time have the same tool, and can be one run of it."""
+    managers = {own.change.manager, other.change.manager}
+    if SCALER in managers:  # `kubectl scale --all` leaves its manager `kubectl` in only some objects
+        return managers <= {SCALER, KUBECTL} and not own.namespaces.isdisjoint(other.namespaces)
+    if not other.tool or other.tool != own.tool:
+        return False
     if own.tool == HELM:  # a hook, or the namespace of `--create-namespace`, has no mark of its release
         return bool(own.change.applications and other.change.applications) or _is_in_reach(own, other)
     if own.tool != KUBECTL or own.namespaces & other.namespaces:

@@ -203,3 +203,21 @@ def test_resources_that_have_lost_a_definitions_dropped_field_are_related(log):
     log.wait(100)
     put(log, "a.io/books/bank/b", ARGO, {"pages": [{"size": 1}]})
     assert list_related(log, defined) == [pruned]
+
+
+@pytest.mark.parametrize(
+    ("spec", "is_related"),
+    [
+        pytest.param({"replicas": 3}, False, id="as an autoscaler does"),
+        pytest.param({"replicas": 0}, True, id="to zero"),
+        pytest.param({"replicas": 3, "paused": True}, True, id="with another field"),
+    ],
+)
+def test_a_scaling_that_leaves_no_manager_is_not_an_unknown_writer(log, spec, is_related):
+    def store(generation, spec):
+        return log.put_value(WEB, json.dumps({"metadata": {"generation": generation}, "spec": spec}).encode())
+
+    store(1, {"replicas": 2})
+    log.wait(100)
+    edited, scaled = log.write(PRICES, "kubectl-edit"), store(2, spec)
+    assert list_related(log, edited) == ([scaled] if is_related else [])
