@@ -37,9 +37,9 @@ def make_settings(name: str, value: str) -> dict:
     return make("v1", "ConfigMap", name, data={"value": value})
 
 
-def make_reader(name: str, settings: str) -> dict:
+def make_reader(name: str, settings: str, replicas: int = 0) -> dict:
     """No pod starts on this lab, so a rollout of one would never end."""
-    body = deployment(name, 0)
+    body = deployment(name, replicas)
     body["spec"]["template"]["spec"]["containers"][0]["envFrom"] = [{"configMapRef": {"name": settings}}]
     return body
 
@@ -214,7 +214,17 @@ def test_a_definition_takes_effect_before_its_resources_get_their_fields_back(sh
 
 def plan_mistake_for_kills(shop: Shop) -> Path:
     """The revert deletes a gate and two other objects, and restarts the Deployment that reads the ConfigMap."""
-    return shop.plan(make_settings("prices", "bad"), make_settings("extra", "new"), secret("token", "new"), DENY_ALL)
+    shop.team.apply([make_reader("reader", "prices", replicas=1)])
+    eventually("a pod", lambda: shop.team("get", "pods", "-oname"), 60)
+    plan = shop.plan(make_settings("prices", "bad"), make_settings("extra", "new"), secret("token", "new"), DENY_ALL)
+    shop.team("delete", "pods", "--all")
+    eventually("a pod with the bad value", lambda: shop.team("get", "pods", "-oname"), 60)
+    plan.write_text(plan.read_text().replace("\nspec:\n", "\nspec:\n  verify: {pods: false}\n"))
+    return plan
+
+
+def is_restarted(shop: Shop) -> bool:
+    return "restartedAt" in json.dumps(shop.team.get("deploy/reader")["spec"])
 
 
 def is_locking(line: Line) -> bool:
@@ -223,7 +233,7 @@ def is_locking(line: Line) -> bool:
 
 @pytest.mark.parametrize("part", RESUMED)
 @pytest.mark.gate("kills", most=1, only={"part": SEEDED})
-def test_a_revert_that_deletes_is_resumed_after_each_command(shop: Shop, part: str) -> None:
+def test_a_revert_that_deletes_and_restarts_is_resumed_after_each_command(shop: Shop, part: str) -> None:
     responder, seen = shop.responder, Moments(part)
     good = shop.read_state()
     plan = plan_mistake_for_kills(shop)
@@ -236,6 +246,7 @@ def test_a_revert_that_deletes_is_resumed_after_each_command(shop: Shop, part: s
     responder.runbook("resume")
     seen.assert_swept(30)
     assert shop.read_state() == good
+    assert is_restarted(shop)
     responder.runbook("rollback")
     assert shop.read_state() == bad
 
@@ -243,7 +254,9 @@ def test_a_revert_that_deletes_is_resumed_after_each_command(shop: Shop, part: s
 @pytest.mark.sweep
 @pytest.mark.parametrize("part", ROLLED_BACK)
 @pytest.mark.gate("kills", most=1, only={"part": SEEDED})
-def test_a_revert_that_deletes_is_rolled_back_after_each_command(responder: LabDriver, part: int | str) -> None:
+def test_a_revert_that_deletes_and_restarts_is_rolled_back_after_each_command(
+    responder: LabDriver, part: int | str
+) -> None:
     responder.stops_between_commands, seen = True, Moments(part)
     while not seen.is_over:
         responder.forget_runs()
@@ -253,5 +266,6 @@ def test_a_revert_that_deletes_is_rolled_back_after_each_command(responder: LabD
         moment = killed_at_a_new_moment(responder, ("run", plan, "--yes"), seen)
         responder.runbook("rollback")
         assert shop.read_state() == bad, moment
+        assert not is_restarted(shop), moment
         responder.runbook("finish", responder.lines()[0]["run"], "--yes")
     seen.assert_swept(30)

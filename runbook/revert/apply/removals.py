@@ -98,8 +98,8 @@ def _format_work(view: ClusterObjects, pending: list[ParcelItem]) -> str:
 
 
 def format_unfinished_updates(look: str) -> str:
-    """Return the objects that the run has not updated, one on each line."""
-    open_updates = updates.parse_updates(look.split("\n"))
+    """Return the objects that the run has not updated, one on each line. A restart may be left as a task."""
+    open_updates = (update for update in updates.parse_updates(look.split("\n")) if not update.restart_sources)
     return "".join(f"{update.id}\n" for update in open_updates if update.find_state() is not updates.UpdateState.DONE)
 
 

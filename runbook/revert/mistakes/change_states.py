@@ -7,15 +7,16 @@ are the same in both states, so a revert does not take them back.
 import contextlib
 import itertools
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from runbook.base.errors import NoSuchState, Refused
 from runbook.plan.revision_list import RevisionList
 from runbook.revert.deletions.history import DeletionHistory
 from runbook.revert.merge.authorship import is_edited
+from runbook.revert.merge.content import content_of
 from runbook.revert.merge.field_sets import find_shape
-from runbook.revert.merge.merging import Merge
+from runbook.revert.merge.merging import Merge, Path, list_changes
 from runbook.revert.parcel.helm import release_of_record
 from runbook.snapshots.etcd_files.format.protobuf import is_terminating
 from runbook.snapshots.etcd_files.objects.decoding import Decoded, Json, decode
@@ -55,15 +56,15 @@ class _Span(NamedTuple):
 
 
 class _PatchedIndex(Index):
-    """An index in which some keys have another version. The spans in ``undone`` are taken back in those objects."""
+    """An index in which some keys have another version. The objects in ``built`` are made of several versions."""
 
     def __init__(
-        self, index: Index, versions: Mapping[bytes, _Version], undone: Mapping[bytes, Sequence[_Span]] = frozendict()
+        self, index: Index, versions: Mapping[bytes, _Version], built: Mapping[bytes, Callable[[], Json]]
     ) -> None:
         vars(self).update(vars(index))
         self._index = index
         self._versions = versions
-        self._undone = undone
+        self._built = built
         patches = (
             (key, *version.place, 0) if version.place else (key, 0, 0, version.revision)
             for key, version in versions.items()
@@ -72,21 +73,72 @@ class _PatchedIndex(Index):
         self.live = KeyTable(itertools.chain(patches, ((key, *place, 0) for key, place in index.live.items())))
 
     def with_wanted(self, wanted: WantedKeys) -> Index:
-        return _PatchedIndex(self._index.with_wanted(wanted), self._versions, self._undone)
+        return _PatchedIndex(self._index.with_wanted(wanted), self._versions, self._built)
 
     def read_stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
         version = self._versions.get(key)
         return version.reader.read_stored(key, version.place) if version else self._index.read_stored(key, place)
 
     def object(self, key: bytes) -> Decoded:
-        if not (spans := self._undone.get(key)):
+        if key not in self._built:
             return super().object(key)
-        version = self._versions[key]
-        body = version.read_body(key)
-        for span in spans:
-            body = _take_back(span.before.read_body(key), span.after.read_body(key), body)
-        body["metadata"]["resourceVersion"] = str(version.revision)
+        body = self._built[key]()
+        body["metadata"]["resourceVersion"] = str(self._versions[key].revision)
         return Decoded(body)
+
+
+class _SharedObject(NamedTuple):
+    """An object that others have written between the change's writes. ``earlier`` has the newest span first.
+
+    If somebody has given a third value to a field which the change has not written again, both states have the change's
+    own values in that field. So it is a conflict, as it would be after the change's last write.
+    """
+
+    key: bytes
+    last: _Span
+    earlier: Sequence[_Span]
+
+    def build_before(self) -> Json:
+        """Return the object without the change. Raises Refused."""
+        body = self.last.before.read_body(self.key)
+        for before, after, overwritten in self._read_earlier():
+            body = _copy_fields(overwritten, before, after, _take_back(before, after, body))
+        return body
+
+    def build_after(self) -> Json:
+        """Return the object as the change has left it. Raises Refused."""
+        body = self.last.after.read_body(self.key)
+        for before, after, overwritten in self._read_earlier():
+            body = _copy_fields(overwritten, after, before, body)
+        return body
+
+    def _read_earlier(self) -> Iterator[tuple[Json, Json, list[Path]]]:
+        """Yield the versions around each earlier span, and its fields that others have overwritten for good."""
+        start = self.last.before.read_body(self.key)
+        written_later: list[Path] = [()]  # a deletion writes every field
+        if self.last.after.is_lasting(self.key):
+            written_later = _list_written(start, self.last.after.read_body(self.key))
+        for span in self.earlier:
+            before, after = (version.read_body(self.key) for version in span)
+            merge = Merge(find_shape(before, after, start))
+            merge.apply(content_of(before), content_of(after), content_of(start))
+            yield before, after, [path for path in merge.conflicts if not _overlaps(path, written_later)]
+            written_later += _list_written(before, after)
+
+
+def _list_written(before: Json, after: Json) -> list[Path]:
+    return list(list_changes(content_of(before), content_of(after), find_shape(before, after)))
+
+
+def _overlaps(path: Path, others: Iterable[Path]) -> bool:
+    return any(path[: len(other)] == other[: len(path)] for other in others)
+
+
+def _copy_fields(paths: Sequence[Path], source: Json, other: Json, body: Json) -> Json:
+    """Return ``body`` with the values of ``source`` in these fields, in which ``source`` and ``other`` differ."""
+    merge = Merge(find_shape(source, other, body), lambda path: not _overlaps(path, paths), overwrites=True)
+    copied: Json = merge.apply(source, other, body)
+    return copied
 
 
 def _take_back(before: Json, after: Json, later: Json) -> Json:
@@ -130,17 +182,19 @@ def read_change(revisions: RevisionList, open_at: Callable[[int], tuple[Deletion
         indexes.append(index)
         remaining = revisions.find_last_up_to(compacted)
 
-    before, after, undone = {}, {}, {}
+    before, after, shared = {}, {}, {}
     for key, newest_first in spans.items():
         after[key] = newest_first[0].after
-        before[key], undone[key] = _find_earlier_state(key, newest_first)
+        before[key], undone = _find_earlier_state(key, newest_first)
+        if undone:
+            shared[key] = _SharedObject(key, _Span(before[key], after[key]), undone)
     last_writes = {key: version.revision for key, version in after.items()}
     after |= _hide_other_releases(indexes[0], last_writes)
     at_beginning = history.index(revisions.first - 1)
     created = {key: version for key, version in before.items() if not version.is_lasting(key)}
     return ChangeStates(
-        _PatchedIndex(at_beginning, before, undone),
-        _PatchedIndex(indexes[0], after),
+        _PatchedIndex(at_beginning, before, {key: each.build_before for key, each in shared.items()}),
+        _PatchedIndex(indexes[0], after, {key: each.build_after for key, each in shared.items() if after[key].place}),
         last_writes,
         replacements={key for key, version in created.items() if version.revision not in revisions},
         edited_between={key for key in created if _is_edited_between(key, spans[key])},

@@ -85,6 +85,30 @@ def test_a_write_between_two_writes_of_the_same_object_stays(shop, between, last
     assert list_requests(select_change(shop, own)) == {"prices": reverted}, "from the saved copy"
 
 
+def test_a_third_value_between_two_changes_is_a_conflict_until_it_is_corrected(shop):
+    own = [put(shop, "prices", value="bad", other="old")]
+    put(shop, "prices", value="by hand", other="old")
+    own.append(put(shop, "prices", value="by hand", other="bad"))
+    (conflict,) = parcel.read_changed_items(select_change(shop, own))
+    assert conflict.conflicting_fields == ["data.value"]
+    shop.compact()
+    put(shop, "prices", value="good", other="bad")
+    assert list_requests(select_change(shop, own)) == {"prices": {"value": "good", "other": "old"}}
+
+
+def test_an_object_that_one_change_has_updated_and_another_has_deleted_comes_back_with_the_work_between(shop):
+    own = [put(shop, "prices", value="bad", other="old")]
+    put(shop, "prices", value="bad", other="by hand")
+    own.append(delete(shop, "prices"))
+    ((_, body),) = parcel.read_bodies(select_change(shop, own))
+    assert body["data"] == {"value": "good", "other": "by hand"}
+
+
+def test_changes_that_follow_each_other_directly_are_undone_together(shop):
+    own = [put(shop, "prices", value="bad", other="old"), put(shop, "prices", value="worse", other="bad")]
+    assert list_requests(select_change(shop, own)) == {"prices": {"value": "good", "other": "old"}}
+
+
 def test_an_object_that_somebody_has_deleted_between_two_writes_does_not_come_back(shop):
     own = [put(shop, "prices", value="bad"), put(shop, "access", value="bad")]
     delete(shop, "access")
