@@ -4,8 +4,9 @@ import contextlib
 import os
 import queue
 import re
+import threading
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from benchmarks.commands.costs import Cost, Shell
@@ -19,36 +20,38 @@ from tests.support.driver.lab import LabDriver
 WRITERS = 8
 STOP_KUBERNETES = "systemctl stop kubelet; crictl stop $(crictl ps -q --name kube-)"
 """The lab's API server cannot read protobuf."""
-HOUR = 3600
-HOURS = 10
+LOG_SECONDS = 2 * 3600
 RENEWAL_SECONDS = 10
+LEASE = b"/registry/leases/kube-system/kube-scheduler"
 
 
-def list_writes(seed: int, count: int, began_at: int) -> Iterator[tuple[bytes, bytes]]:
-    """Yield the keys and values of so many objects, spread over ``HOURS`` by the Leases between them."""
-    last_renewal = None
+def encode_lease(renewed_at: int) -> bytes:
+    lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "kube-scheduler"}}
+    return encode(lease | {"spec": {"holderIdentity": "m1", "renewTime": renewed_at}})
+
+
+def create_objects(lab: Lab, seed: int, count: int, began_at: int) -> None:
+    """Write each object in a transaction of its own, as an API server does, and renew a Lease in between.
+
+    The renewals spread the objects over ``LOG_SECONDS``. The objects stay roughly in their order.
+    """
+    waiting: queue.SimpleQueue[tuple[int, bytes, bytes]] = queue.SimpleQueue()
     for number, one in enumerate(make_objects(seed, count)):
-        renewal = number * HOURS * HOUR // count // RENEWAL_SECONDS
-        if renewal != last_renewal:
-            last_renewal = renewal
-            name = f"worker-{renewal}"
-            lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": name}}
-            lease["spec"] = {"holderIdentity": name, "renewTime": began_at + renewal * RENEWAL_SECONDS}
-            yield f"/registry/leases/kube-node-lease/{name}".encode(), encode(lease)
-        yield one.key, one.value()
-
-
-def create_objects(lab: Lab, writes: Iterable[tuple[bytes, bytes]]) -> None:
-    """Write each object in a transaction of its own, as an API server does. They stay roughly in their order."""
-    waiting: queue.SimpleQueue[tuple[bytes, bytes]] = queue.SimpleQueue()
-    for pair in writes:
-        waiting.put(pair)
+        waiting.put((began_at + number * LOG_SECONDS // count, one.key, one.value()))
+    renewing = threading.Lock()
+    renewed_at = lease_revision = 0
 
     def write(_: int) -> None:
+        nonlocal renewed_at, lease_revision
         lab.enter_operator()
         with contextlib.closing(connect_etcd(lab, lab.nodes[0])) as etcd, contextlib.suppress(queue.Empty):
             while True:
-                assert etcd.put_if(*waiting.get_nowait(), 0)
+                now, key, value = waiting.get_nowait()
+                with renewing:
+                    if now >= renewed_at + RENEWAL_SECONDS:
+                        renewed_at, lease_revision = now, etcd.put_if(LEASE, encode_lease(now), lease_revision) or 0
+                        assert lease_revision
+                assert etcd.put_if(key, value, 0)
 
     with ThreadPoolExecutor(WRITERS) as pool:
         list(pool.map(write, range(WRITERS)))
@@ -62,14 +65,14 @@ def prepare_history(bench: Bench, shell: Shell, size: int) -> Iterator[Trial]:
         lab.exec("m1", ["sh", "-ec", STOP_KUBERNETES], check=True)
         # The log begins with the lab's own Leases, so its hours lie in the future, and --since is given as a time.
         began_at = int(time.time())
-        create_objects(lab, list_writes(bench.seed, size, began_at))
-        since = rfc3339(began_at + (HOURS - 1) * HOUR)
+        create_objects(lab, bench.seed, size, began_at)
+        since = rfc3339(began_at + LOG_SECONDS * 9 // 10)
         plan = LabDriver(lab, shell.home).write_plan()
 
         def list_changes(**program: object) -> Cost:
             cost = lab.in_operator(lambda: shell.runbook("history", plan, "--since", since, **program))
             rows = re.findall(rb"(?m)^\d", shell.read_output())
-            assert 0 < len(rows) < 2 * size // HOURS + 2 * WRITERS, f"history printed {len(rows)} rows"
+            assert 0 < len(rows) < 2 * size // 10 + 2 * WRITERS, f"history printed {len(rows)} rows"
             return cost
 
         yield Trial(bench.with_both_programs(list_changes))
@@ -80,7 +83,7 @@ ROWS = (
         "history",
         prepare_history,
         50_000,
-        "writes in a member's log, of which --since selects the last tenth",
-        [Goal("seconds", 1 / 3, RELEASE)],
+        "writes in a member's log of two hours, of which --since selects the last tenth",
+        [Goal("seconds", 1 / 2, RELEASE)],
     ),
 )

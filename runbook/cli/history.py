@@ -21,7 +21,7 @@ from runbook.plan.object_name import ObjectName, parse_object
 from runbook.plan.plan import RestorePlan
 from runbook.revert.changes.values import use_keys_of_hosts
 from runbook.revert.view import history as view
-from runbook.revert.view.history_changes import format_changes, list_changes
+from runbook.revert.view.history_changes import format_changes, list_changes, needs_whole_log
 from runbook.revert.view.history_search import ChangeFilter, ChangeSearch
 from runbook.snapshots.members.recovery.change_log import Restore
 from runbook.triage.plan_writing.init import InitRequest, make_plan, parse_login
@@ -116,22 +116,28 @@ def _parse_object_option(name: str, namespace: str) -> ObjectName | None:
         raise click.UsageError(f"--object {name!r} {error}") from None
 
 
-def _print_changes(plan: RestorePlan, selection: ChangeFilter, plan_file: Path | None, output: str) -> None:
+def _print_changes(
+    plan: RestorePlan, selection: ChangeFilter, plan_file: Path | None, output: str, *, allows_window: bool = True
+) -> None:
+    lists_writes = output == "json" or selection.everything or bool(selection.name)
     with contextlib.ExitStack() as stack:
         log_search = LogSearch(plan, selection.since, stack)
-        logs = log_search.open_logs()
+        logs = log_search.open_logs(allows_window=allows_window and not lists_writes)
         search = ChangeSearch(replace(selection, since=log_search.since))
         read_keys = use_keys_of_hosts(plan)
         hints = [HINT]
         if output == "json":
             rows = _require_possible_name(view.list_writes(logs, search, read_keys), search, selection)
             lines = view.format_json(log_search.member, rows, search, logs, log_search.problems)
-        elif selection.everything or selection.name:
+        elif lists_writes:
             rows = _require_possible_name(view.list_writes(logs, search, read_keys), search, selection)
             lines = view.format_writes(rows, search)
             hints.insert(0, REVERT_HINT)
         else:
             found = list_changes(logs, search, read_keys)
+            if logs[-1].is_window and needs_whole_log(found, search):
+                _print_changes(plan, selection, plan_file, output, allows_window=False)
+                return
             command = _format_revert_command(plan_file, selection.namespace) if found.changes else []
             lines = itertools.chain(format_changes(found, search), command)
         for line in lines:

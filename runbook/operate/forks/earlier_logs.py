@@ -29,9 +29,10 @@ from runbook.snapshots.members.followed.as_copies import backup_of
 from runbook.snapshots.members.followed.restoring import BaseSnapshot, StoredLog
 from runbook.snapshots.members.recovery.change_log import LOOK_BACK_SECONDS, RELATED_SECONDS, ChangeLog, Restore
 from runbook.snapshots.members.recovery.disks import Disk, HostDisk, open_host_disks
-from runbook.snapshots.members.recovery.history import LoggedWrites, read_newest_log
+from runbook.snapshots.members.recovery.history import LoggedWrites, read_newest_log, sort_newest_first
 from runbook.snapshots.members.recovery.kept_history import find_old_data
 from runbook.snapshots.members.recovery.keyspace import list_last_revisions
+from runbook.snapshots.members.recovery.log_window import read_window
 from runbook.snapshots.members.recovery.moment import rfc3339
 from runbook.snapshots.members.recovery.rebuild import open_database, refusing_damage
 from runbook.snapshots.sources import selection
@@ -72,11 +73,16 @@ class LogSearch:
     _bases: dict[str, BaseSnapshot] = field(default_factory=dict)
     """The snapshots of the shipped logs that were read, by the source of each log."""
 
-    def open_logs(self) -> list[ChangeLog]:
-        """Return one log for each history that is needed, oldest first. The last one is a member's. Raises Refused."""
+    def open_logs(self, *, allows_window: bool = False) -> list[ChangeLog]:
+        """Return one log for each history that is needed, oldest first. The last one is a member's. Raises Refused.
+
+        With ``allows_window``, only the part of a member's log that ``since`` needs may be fetched.
+        """
         enter_lab(self.plan)
         try:
             disks = self.stack.enter_context(open_host_disks(self._members, SSH_WINDOW_SIZE))
+            if allows_window and self.since and (window := self._open_window(disks)):
+                return [window]
             disk = read_newest_log(disks)
         except OSError as error:
             raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error
@@ -94,6 +100,13 @@ class LogSearch:
         present = self._add_purged_log(current)[-1]
         self.since = current.begins_at if present.joined else 0
         return [present]
+
+    def _open_window(self, disks: Sequence[HostDisk]) -> ChangeLog | None:
+        disk = sort_newest_first(disks)[0]
+        if not (writes := read_window(disk, self.since - LOOK_BACK_SECONDS, self.stack)):
+            return None
+        self.member = disk.name
+        return ChangeLog(f"the log of {disk.name}", writes, _find_first_time(writes), is_window=True)
 
     def _add_purged_log(self, current: ChangeLog) -> list[ChangeLog]:
         bases, forks = self._list_stored_logs(find_known_forks(self.plan))
@@ -227,8 +240,7 @@ class LogSearch:
         """Return a log with the revision of its first write, and with the time of its first Lease renewal."""
         writes = self.stack.enter_context(contextlib.closing(LoggedWrites.of_disk(disk)))
         first_revision = next((event.revision for event in writes), 0)
-        first_time = next((event.time for event in itertools.islice(writes, _MAX_UNDATED_EVENTS) if event.time), 0)
-        return ChangeLog(name, writes, first_time, first_revision, source)
+        return ChangeLog(name, writes, _find_first_time(writes), first_revision, source)
 
     def _open_old_data(self, directory: str) -> list[ChangeLog]:
         try:
@@ -272,6 +284,10 @@ class LogSearch:
         return ChangeLog(
             f"the shipped log of {sidecar.name}", writes, taken, sidecar.revision + 1, url, is_shipped=True
         )
+
+
+def _find_first_time(writes: LoggedWrites) -> int:
+    return next((event.time for event in itertools.islice(writes, _MAX_UNDATED_EVENTS) if event.time), 0)
 
 
 def _count_parts(logs: Sequence[ChangeLog]) -> int:

@@ -61,6 +61,14 @@ def list_changes(logs: Sequence[ChangeLog], search: ChangeSearch, read_keys: Rea
     return found
 
 
+def needs_whole_log(found: ChangeList, search: ChangeSearch) -> bool:
+    """Return True if the writes before a log's window have a bearing on the screen.
+
+    A change that began before the window has revisions that are not exact. An empty list counts the earlier writes.
+    """
+    return not search.match_count or not all(change.is_exact for change in found.changes)
+
+
 def format_changes(found: ChangeList, search: ChangeSearch) -> Iterator[str]:
     """Yield the table, and a line for each kind of write that it leaves out."""
     screen = Screen.current()

@@ -32,7 +32,7 @@ def read_longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int],
             first = max(0, start - max(FIRST_READ_BYTES, total // 4)) // 8 * 8
             start, data, total = first, read(name, first, start) + data, total + start - first
             sink.truncate(0)
-            if reader := _begin_reader(name, head, start, data, sink):
+            if reader := begin_reader(name, head, start, data, sink):
                 for following, content in later:
                     reader.finish()
                     reader.begin(following)
@@ -48,7 +48,7 @@ def read_longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int],
         later.insert(0, (name, data))
 
 
-def _begin_reader(name: str, head: bytes, start: int, data: bytes, sink: Sink) -> WalReader | None:
+def begin_reader(name: str, head: bytes, start: int, data: bytes, sink: Sink) -> WalReader | None:
     """Return a reader that has read ``data``, which is at ``start`` in its file; None if no entry begins in it."""
     reader = WalReader(sink=sink)
     reader.begin(name)

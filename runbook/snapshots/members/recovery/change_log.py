@@ -50,6 +50,8 @@ class ChangeLog:
     is_present: bool = True
     """Whether the writes belong to the data that etcd serves now."""
     joined: tuple[ChangeLog, ...] = ()
+    is_window: bool = False
+    """Whether most writes from before the look-back were left out. The revisions of the others are not exact."""
 
     @property
     def parts(self) -> tuple[ChangeLog, ...]:

@@ -59,9 +59,14 @@ class LogEvent(NamedTuple):
     """The index of the entry that has the value which this write replaces; 0 if the log lacks that value."""
 
 
+def sort_newest_first[D: Disk](disks: Sequence[D]) -> list[D]:
+    """Return the disks in the order in which their logs are tried."""
+    return sorted(disks, key=lambda disk: (-disk.revision, -disk.applied))
+
+
 def read_newest_log(disks: Sequence[Disk]) -> Disk:
     """Read the log of the member with the highest revision that has one. Raises Refused and OSError."""
-    for disk in sorted(disks, key=lambda disk: (-disk.revision, -disk.applied)):
+    for disk in sort_newest_first(disks):
         disk.read_log()
         if disk.log:
             return disk
@@ -73,7 +78,7 @@ class LoggedWrites:
 
     ``known_revisions`` has the revision after some of the entries, by their index. ``members`` has the names of
     etcd's members, for the :class:`LogClock`. ``base`` has the last revision of each key before the first entry, if
-    that is known.
+    that is known. Before the entry ``whole_from``, some entries were left out, so no revision there is exact.
     """
 
     def __init__(
@@ -83,12 +88,15 @@ class LoggedWrites:
         known_revisions: Mapping[int, int],
         members: Collection[str] = (),
         base: Mapping[bytes, int] | None = None,
+        *,
+        whole_from: int = 0,
     ) -> None:
         self._entries = entries
         self._last = last
         self._known_revisions = known_revisions
         self._members = members
         self._base = base
+        self._whole_from = whole_from
         self._stack = contextlib.ExitStack()
 
     @classmethod
@@ -153,10 +161,14 @@ class LoggedWrites:
         db = self._stack.enter_context(contextlib.closing(sqlite3.connect("", check_same_thread=False)))
         db.executescript(_TABLES)
         tracker = _Tracker(db, LogClock(self._members), self._base)
+        tracker.is_counting = not self._whole_from
         before_first = (self._entries.first - 1, b"")
         for index, data in itertools.chain([before_first], self._entries.between(0, self._last)):
-            tracker.entry = index
-            tracker.take(data)
+            if self._whole_from and index == self._whole_from:
+                tracker.begin_counting()
+            if data:
+                tracker.entry = index
+                tracker.take(data)
             if index in self._known_revisions:
                 tracker.hint(tracker.writes, tracker.guesses, self._known_revisions[index])
         tracker.finish()
@@ -282,6 +294,9 @@ class _Tracker:
         self.base = base
         self.entry = self.writes = self.guesses = 0
         self.guessed = False
+        self.is_counting = True
+        """False while entries are left out. The count of the writes then says nothing about their revisions."""
+        self._first_counted = 0
         self.granted: set[int] = set()
         self.alarms: set[tuple[int, int]] = set()
         self.compared: dict[bytes, tuple[int, int]] = {}
@@ -291,7 +306,13 @@ class _Tracker:
         self._unsaved_hints: list[tuple[int, int, int]] = []
 
     def hint(self, write: int, guesses: int, revision: int) -> None:
-        self._unsaved_hints.append((write, guesses, min(revision, _HIGHEST) - write))
+        if self.is_counting and write >= self._first_counted:
+            self._unsaved_hints.append((write, guesses, min(revision, _HIGHEST) - write))
+
+    def begin_counting(self) -> None:
+        """Note that no entry is left out from here on."""
+        self.is_counting, self._first_counted = True, self.writes + 1
+        self.guesses += 1
 
     def finish(self) -> None:
         """Complete the tables from which the events are numbered."""
@@ -366,7 +387,7 @@ class _Tracker:
                     self.hint(write, guesses, number)
                 return True
         self.guesses += 1
-        self.guessed = True
+        self.guessed = self.is_counting  # of each key's earlier requests, the host sends one that has succeeded first
         return True
 
     def _put(self, request: pb.Message) -> bool:

@@ -8,6 +8,7 @@ order in JSON, and the checksums of the blocks that the receiver has. ``wire`` d
 from __future__ import annotations
 
 import base64
+import calendar
 import collections
 import contextlib
 import gzip
@@ -24,9 +25,12 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
+    Place = tuple[int, str, int, int]
+
 BLOCK = 1 << 20
 LARGE_VALUE = 1024
 """Bytes. A shorter value costs less than its checksum saves."""
+COMMIT_BYTES = 4096
 PUT = 4
 DELETE = 5
 TXN = 6
@@ -42,6 +46,13 @@ SHORT_VALUE = 100
 MAY_DELETE = re.compile(rb"[\x1a*][\x80-\xff]*[\0-\x7f]\n[\x80-\xff]*[\0-\x7f](?!\n..?/)[\0-/]", re.DOTALL)
 """A delete's tag and length, its key's tag and length, and a key from which a range can reach Kubernetes' keys.
 The exception is the read with which each of Kubernetes' updates ends."""
+
+
+_NUMBER = rb"[\x80-\xff]*[\0-\x7f]"
+GUARDED_WRITE = re.compile(
+    rb"\x08\x02\x10N\x1aN\x08\0\x10N\x18(N)\x22N\x32N\nN(?:\x08\0)?\x10\x02\x1a(N)(?=/registry/)".replace(b"N", _NUMBER)
+)
+"""The record of one of Kubernetes' writes, up to its key. The groups are the entry's index and the key's length."""
 
 
 def checksum(data: bytes) -> str:
@@ -272,6 +283,134 @@ def excerpt(out: Output, order: dict[str, Any], *paths: str) -> Iterator[list[An
     yield from (["revision", write, revision] for write, revision in collected.revisions.items() if revision)
 
 
+def renewal_time(value: bytes) -> int:
+    """Return when a Lease was renewed, in seconds since 1970; 0 if its value does not show that."""
+    with contextlib.suppress(LookupError, TypeError, ValueError):
+        if not value.startswith(b"k8s\0"):
+            return calendar.timegm(time.strptime(json.loads(value)["spec"]["renewTime"][:19], "%Y-%m-%dT%H:%M:%S"))
+        message: Any = value[4:]
+        for number in (2, 2, 4, 1):
+            message = dict(fields(message))[number]
+        return int(message)
+    return 0
+
+
+class Window:
+    """Finds where the recent part of a log begins, and the earlier entries that it needs.
+
+    ``recovery.log_window`` has the order. An entry's place is its index, its file, its offset and its size.
+    """
+
+    def __init__(self, order: dict[str, Any]) -> None:
+        self.since = order["since"]
+        self.clocks = re.compile(order["clocks"].encode())
+        self.long_lived = re.compile(order["long_lived"].encode())
+        self.restless = tuple(key.encode() for key in order["restless"])
+        self.start: Place | None = None
+        """The last renewal of one of the control plane's Leases before the wanted time."""
+        self.last: Place = (0, "", 0, 0)
+        self.has_begun = False
+        self.is_usual = True
+        self.has_leased_keys = False
+        self.kept: set[Place] = set()
+        self.versions: dict[bytes, tuple[int, list[Place]]] = {}
+        """For each key, the highest revision that it was compared with, and its requests from the first such one on."""
+        self.pending: list[tuple[bytes, int, Place]] = []
+        """The writes since ``start``, until the next renewal shows whether they are in the window."""
+
+    def take(self, path: str, offset: int, record: bytes) -> None:
+        """Take the next entry. Kubernetes' writes are only recognised, because parsing takes ten times as long."""
+        match = GUARDED_WRITE.match(record)
+        if match:
+            index, end = varint(match[1], 0)[0], match.end() + varint(match[2], 0)[0]
+            key, compared = record[match.end() : end], varint(record, end + 1)[0] if record[end] == 0x30 else 0
+            self._take_write(key, compared, (index, path, offset, len(record)), record)
+        else:
+            request = Request(record)
+            index = request.index
+            self._take_other(request, (index, path, offset, len(record)), record)
+        self.is_usual = self.is_usual and (not self.last[0] or index == self.last[0] + 1)
+        self.last = (index, path, offset, len(record))
+
+    def _take_other(self, request: Request, place: Place, record: bytes) -> None:
+        for kind, write in request.writes:
+            key = write.get(1, b"")
+            if kind == DELETE and 2 in write:  # it may delete any earlier key
+                self.is_usual = False
+            elif kind == PUT and write.get(3) and not key.startswith(self.restless):  # the key may expire
+                self.has_leased_keys = True
+                self.kept.add(place)
+            self._take_write(key, request.compared, place, record)
+        if request.kind == ALARM or (request.kind == REVOKE and self.has_leased_keys):
+            self.kept.add(place)
+
+    def _take_write(self, key: bytes, compared: int, place: Place, record: bytes) -> None:
+        if not key.startswith(self.restless):
+            self._note_write(key, compared, place)
+        elif not self.has_begun and self.clocks.fullmatch(key):
+            puts = (write for kind, write in Request(record).writes if write.get(1) == key)
+            self._take_renewal(renewal_time(next(puts, {}).get(2, b"")), place)
+
+    def _note_write(self, key: bytes, compared: int, place: Place) -> None:
+        if self.has_begun:
+            self.kept.update(self.versions.pop(key, (0, ()))[1])
+        else:
+            self.pending.append((key, compared, place))
+
+    def _take_renewal(self, renewed_at: int, place: Place) -> None:
+        if not renewed_at:
+            return
+        pending, self.pending = self.pending, []
+        self.has_begun = renewed_at >= self.since
+        for key, compared, written in pending:
+            if self.has_begun:
+                self._note_write(key, compared, written)
+            else:
+                self._add_version(key, compared, written)
+        if not self.has_begun:
+            if not self.start:
+                self.kept.add(place)  # it shows when the log begins
+            self.start = place
+
+    def _add_version(self, key: bytes, compared: int, place: Place) -> None:
+        highest, places = self.versions.get(key, (0, []))
+        if compared > highest:
+            highest, places = compared, []
+        places.append(place)
+        self.versions[key] = (highest, places)
+        if self.long_lived.match(key):
+            self.kept.update([place, self.start or place])
+
+
+def window(out: Output, order: dict[str, Any], *paths: str) -> Iterator[list[Any]]:
+    """Yield the earlier entries, and then the bytes from the window's start on; nothing if there is no such window."""
+    found = Window(order)
+    for path in paths:
+        for offset, record in entry_records(out, path):
+            found.take(path, offset, record)
+    if not (found.start and found.has_begun and found.is_usual):
+        return
+    first_index, first_path, first_offset, _ = found.start
+    with contextlib.ExitStack() as stack:
+        files = {path: stack.enter_context(open(path, "rb")).fileno() for path in paths}
+        for index, path, offset, size in sorted(found.kept):
+            if index < first_index:
+                entry = dict(fields(dict(fields(os.pread(files[path], size, offset)))[3]))
+                yield ["earlier", index, entry[4]]
+        for path in paths[paths.index(first_path) : paths.index(found.last[1]) + 1]:
+            # The records of the last commits follow the last entry.
+            end = sum(found.last[2:]) + COMMIT_BYTES if path == found.last[1] else os.fstat(files[path]).st_size
+            at = first_offset - 8 if path == first_path else 0
+            if at:
+                data = os.pread(files[path], min(4 * BLOCK, end - at), at)
+                yield ["start", path, at, os.pread(files[path], 512, 0), data]
+                at += len(data)
+            else:
+                yield ["file", path]
+            for offset in range(at, end, BLOCK):
+                yield ["bytes", os.pread(files[path], min(BLOCK, end - offset), offset)]
+
+
 def newest_first(out: Output, path: str, name: bytes = b"key") -> Iterator[tuple[bytes, bytes]]:
     """Yield revision and entry of each change in a database. Raises ValueError if etcd wrote to it meanwhile."""
     with open(path, "rb") as file:
@@ -405,6 +544,7 @@ TASKS: dict[str, Any] = {
     "values": values,
     "position": position,
     "excerpt": excerpt,
+    "window": window,
     "newest": newest,
     "outline": outline,
     "log_end": log_end,

@@ -1,0 +1,87 @@
+"""Fetch only the recent part of a member's log, with the few earlier entries that explain it.
+
+The host finds where that window begins. Its bytes are verified here, as those of a whole log are. From before it, the
+host sends the last version of each key that is written in the window, and the writes that can begin a long change.
+"""
+
+import base64
+import contextlib
+import itertools
+import posixpath
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from runbook.hosts.upload import SourceError
+from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
+from runbook.snapshots.etcd_files.wal import log_end, records
+from runbook.snapshots.etcd_files.wal.entries import Entries, JoinedEntries
+from runbook.snapshots.etcd_files.wal.summary import Log, LogTail
+from runbook.snapshots.members.recovery.disks import HostDisk
+from runbook.snapshots.members.recovery.history import LoggedWrites
+from runbook.snapshots.members.recovery.log_clock import control_plane_leases
+from runbook.snapshots.members.remote_reader import Unreadable
+
+_LONG_LIVED_KEYS = r"/registry/(namespaces/|apiextensions\.k8s\.io/|(secrets|configmaps)/[^/]+/sh\.helm\.release\.v1\.)"
+"""A run of Helm can last for any time, and so can the deletion of a namespace or of a definition."""
+_SETTLING_SECONDS = 60
+"""The window begins this much earlier, so that its clock and its revisions are known by the wanted time."""
+_MAX_ENTRIES = 50_000_000
+"""No log of etcd has more, so a larger distance between two indexes is a damaged answer."""
+
+
+def read_window(disk: HostDisk, since: float, stack: contextlib.ExitStack) -> LoggedWrites | None:
+    """Return all writes from the time ``since`` on, and some earlier ones, whose revisions are not exact.
+
+    Return None if the whole log must be read: it begins after that time, it has anything unusual, or the host has no
+    Python. The writes stay open as long as ``stack``. Raises OSError for this machine's disk.
+    """
+    if disk.is_host_silent or not disk.is_position_consistent:
+        return None
+    members = disk.position.member_names
+    order = {
+        "since": since - _SETTLING_SECONDS,
+        "clocks": control_plane_leases(members).pattern.decode(),
+        "long_lived": _LONG_LIVED_KEYS,
+        "restless": [key.decode() for key in CONSTANTLY_WRITTEN_KEYS],
+    }
+    earlier, window = (stack.enter_context(contextlib.closing(Entries())) for _ in range(2))
+    try:
+        log = _take_rows(disk.files.run_task("window", *disk.log_paths(), order=order), earlier, window)
+    except SourceError, Unreadable, ValueError, TypeError, IndexError:
+        return None
+    if not log or log.tail is LogTail.CORRUPT or not log.first_index <= disk.applied <= log.last_index:
+        return None
+    last = max(disk.applied, log.known_commit)
+    known_revisions = {disk.applied: disk.revision}
+    writes = LoggedWrites(JoinedEntries(earlier, window), last, known_revisions, members, whole_from=window.first)
+    return stack.enter_context(contextlib.closing(writes))
+
+
+def _take_rows(rows: Iterable[Sequence[Any]], earlier: Entries, window: Entries) -> Log | None:
+    """Read the host's answer, and return the figures of the window; None if the answer has no window."""
+    reader = None
+    for kind, *row in rows:
+        if kind == "earlier":
+            _add_after_gap(earlier, int(row[0]), base64.b64decode(row[1]))
+        elif kind == "start":
+            path, offset, head, data = row
+            head, data = base64.b64decode(head), base64.b64decode(data)
+            reader = log_end.begin_reader(posixpath.basename(path), head, int(offset), data, window)
+        elif reader and kind == "file":
+            reader.finish()
+            reader.begin(posixpath.basename(row[0]))
+        elif reader:
+            reader.feed(base64.b64decode(row[0]))
+    if not reader:
+        return None
+    reader.finish()
+    return reader.log()
+
+
+def _add_after_gap(entries: Entries, index: int, data: bytes) -> None:
+    """Add an entry, and an empty one for each entry that was left out before it."""
+    first = entries.last + 1 if entries.last else index
+    if not 0 <= index - first < _MAX_ENTRIES:
+        raise ValueError("the entries are out of order")
+    for number, content in enumerate(itertools.chain(itertools.repeat(b"", index - first), [data]), first):
+        entries.add(records.RaftEntry(number, 0, records.NORMAL, content))
