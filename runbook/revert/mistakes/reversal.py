@@ -213,6 +213,8 @@ class ReversalFinder:
     def _read_present(self, key: bytes, expected: Json) -> Json:
         """Return an object as it is now. It is not decoded again if nobody has written it since ``expected``."""
         states = self._states
+        if states.is_change:  # its expected object may be made of several versions
+            return self._read_lasting(states.now, key)
         is_unchanged = states.now is states.expected or _stamp_of(states.now, key) == _stamp_of(states.expected, key)
         return expected if is_unchanged else self._read_lasting(states.now, key)
 
