@@ -21,6 +21,8 @@ pytestmark = pytest.mark.real
 
 WAIT_SECONDS = 30
 """How long a new pod must be ready before Helm goes on. That is longer than the pause that ends a change."""
+RELATED = {"helm": ["unknown"], "unknown": ["helm"], "kubectl-apply": []}
+"""Nothing shows who has revoked the access, so that may be a part of the upgrade in the same namespace."""
 TEMPLATE = """
 apiVersion: v1
 kind: Secret
@@ -141,7 +143,7 @@ def test_overlapping_changes(responder: RealDriver) -> None:
         changes, command = teams.list_changes(since)
         assert [author for author, _ in changes] == ["helm", "unknown", "kubectl-apply"]
         numbers = dict(changes)
-        assert command[-2:] == ["--change", numbers["kubectl-apply"]]
+        assert command[-2:] == ["--change", "NUMBER"]
 
         scaled_since = mark_time()
         teams.kubectl("scale", "deployment/shop", "-n", teams.shop, "--replicas=2")
@@ -149,7 +151,8 @@ def test_overlapping_changes(responder: RealDriver) -> None:
         wait_until_shipped(responder)
 
     for author in ("kubectl-apply", "unknown", "helm"):
-        responder.runbook(*command[:-1], numbers[author], "--yes")
+        kept = [f"--keep={numbers[other]}" for other in RELATED[author]]
+        responder.runbook(*command[:-1], numbers[author], *kept, "--yes")
         assert teams.list_in_force() == set(numbers) - {author}
         assert teams.read(teams.shop, "deployment/shop", ".spec.replicas") == "2"
         if author != "helm":

@@ -61,10 +61,10 @@ def read_history(responder: RealDriver, team: Team, since: datetime, revisions: 
 
 def revert_with_yes(responder: RealDriver, lines: Lines) -> Ending:
     """Answer each refusal with one of its two commands, or with a mix of both if neither is true."""
-    words = ["revert", *map(str, responder.hosts()), "--change", str(lines.numbers[0]), "--yes"]
+    words = ["revert", *map(str, responder.hosts()), "--change", str(lines.numbers[0])]
     questions = 0
     for _ in range(_MAX_REFUSALS):
-        done = responder.runbook(*words, code=None)
+        done = responder.runbook(*words, "--yes", code=None)
         if done.exit_code != 3 or not re.search(r"^Reference: +related-changes$", done.stderr, re.MULTILINE):
             return Ending(done.exit_code, questions, done.output)
         offers = [shlex.split(step.command)[1:] for step in next_steps(done.stderr) if step.verb == "revert"]
