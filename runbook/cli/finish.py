@@ -9,7 +9,7 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.options import OUTPUT, RUN, YES
 from runbook.cli.output import listener_for, show_result_without_run, show_run_result
 from runbook.operate.advice import explanation
-from runbook.operate.finish import FinishOptions
+from runbook.operate.finish import FinishOptions, close_expired_runs
 from runbook.operate.finish import finish as finish_run
 from runbook.operate.selection import run_selection
 from runbook.operate.wrap_up import discarding
@@ -36,6 +36,8 @@ def finish(run: str | None, accept: bool, discard_kept: bool, yes: bool, output:
     Files that may be the only copy of something that nobody has agreed to lose are kept on their hosts, and the result
     names them. One example is old data that is too damaged to be compared with the snapshot. If a plan has no
     open run, `runbook finish PLAN --discard-kept` removes what its closed runs have kept, from any machine.
+
+    A complete revert or undelete needs no finish. After a week, a later revert, undelete or finish closes it.
     """
     process.outlive_terminal()
     plan = run_selection.load_named_plan(run) if discard_kept else None
@@ -48,6 +50,10 @@ def finish(run: str | None, accept: bool, discard_kept: bool, yes: bool, output:
     try:
         selected_run = run_selection.select_run(run, "finish")
     except RunbookError as error:
+        closed = [] if run else close_expired_runs()
+        if closed and all(other.needs_no_finish for other in run_selection.list_unclosed_runs()):
+            show_result_without_run("\n".join(f"{run_id}: {explanation.CLOSED}" for run_id in closed), output)
+            return
         # Triage leaves a copy without any run.
         if not run and not run_selection.list_unclosed_runs() and shared_copy.remove_fetched():
             error.facts = f"no host was changed; {_COPIES_REMOVED}"
@@ -59,3 +65,4 @@ def finish(run: str | None, accept: bool, discard_kept: bool, yes: bool, output:
     if shared_copy.remove_fetched():
         click.echo(_COPIES_REMOVED, err=True)
     show_run_result(outcome, output, explanation.describe_closed(outcome.history))
+    close_expired_runs()

@@ -19,6 +19,7 @@ from runbook.cli.result import show
 from runbook.cli.run import run_plan
 from runbook.cli.team_plan import PLAN_VARIABLE, with_team_plan
 from runbook.engine.runs.directory import state_dir
+from runbook.operate.finish import close_expired_runs
 from runbook.plan.file import load as planfile
 from runbook.plan.file.builder import naming_timeout_option
 from runbook.plan.login_options import LoginOptions
@@ -88,6 +89,7 @@ class Cluster:
         """Write the plan into the state directory, and run it with the objects that were found."""
         output_file.write(self.file, self.draft.render(found.entries), False)
         run_plan(self.file, yes, None, (), output, objects=found.parcel)
+        close_expired_runs()
 
     def write_plan(self, found: FoundObjects, force: bool, output: str) -> None:
         """Write the plan for ``-o``, and print the command that runs it."""

@@ -20,6 +20,7 @@ from runbook.operate.advice import explanation, next_steps, outage, run_commands
 from runbook.operate.advice.repair_outcome import STILL_DOWN, leaves_cluster_down
 from runbook.operate.approved_plan import try_load_plan
 from runbook.operate.outcome import NothingToDo, Outcome
+from runbook.operate.registry import extension_of_run
 from runbook.operate.view.progress.json_lines import JsonView, ResultFields
 from runbook.operate.view.progress.listener import ProgressView, describe_dropped, make_dropped_event
 from runbook.operate.view.progress.live import LiveView
@@ -100,6 +101,9 @@ def _format_outcome(outcome: Outcome, status_text: str) -> str:
     loss = aftercare.format_loss(history, plan)
     above = aftercare.count_tasks_and_warnings(history, plan)
     summary = aftercare.format_summary(history)
+    if result := extension_of_run(history).state_result(history):
+        headline = f"{result}\n{headline}"
+        summary = summary if history.absent else []  # it would only repeat the result
     return "\n".join(format_last_screen(headline, tasks, summary, advice, screen, essentials=loss, above=above))
 
 
@@ -124,4 +128,5 @@ def make_listener(
         )
     if redraws and is_terminal(stream_err):
         return LiveView(stream_err, terminal=0)
-    return PlainView(NonBlockingStream(stream_err, lambda count: f"{describe_dropped(count)}\n"))
+    stream = NonBlockingStream(stream_err, lambda count: f"{describe_dropped(count)}\n")
+    return PlainView(stream, may_be_brief=redraws and stream_err.isatty())

@@ -5,7 +5,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from runbook.base.layout import Screen
 from runbook.engine.runs.run_history import RunHistory
 from runbook.plan.finding import Finding
 from runbook.plan.plan import Plan
@@ -36,6 +35,8 @@ class Extension:
 
     reads_source_first = False
     """The plan is complete only when its source has been read."""
+    has_brief_progress = False
+    """On a terminal, only problems and slow steps leave lines behind."""
 
     def complete_plan(self, plan: Plan, *, is_dry_run: bool = False) -> Plan:
         """Return the plan with what has to be read before the checks. Raises Refused."""
@@ -49,9 +50,13 @@ class Extension:
         """Return the lines in which the dry run shows all that a completed plan changes."""
         return []
 
-    def format_first_changes(self, plan: Plan, screen: Screen) -> list[str]:
-        """Return as many of those lines as the question has room for."""
+    def format_dry_run(self, plan: Plan, inputs: RunInputs, findings: Sequence[Finding], verdict: str) -> list[str]:
+        """Return the end of a dry run that has passed, with this last sentence; nothing for the usual one."""
         return []
+
+    def format_question(self, plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> str:
+        """Return the text above the confirmation prompt; "" for the usual one."""
+        return ""
 
     def end_without_run(self, plan: Plan, findings: Sequence[Finding]) -> str:
         """If the first checks have found nothing to do, clean up and return the result. Otherwise return ""."""
@@ -68,9 +73,17 @@ class Extension:
         """Return the work by hand that only this operation leaves."""
         return []
 
+    def state_result(self, history: RunHistory) -> str:
+        """Return the sentence with which the result begins; "" if the run's state says enough."""
+        return ""
+
     def format_remainder(self, history: RunHistory) -> list[str]:
         """Return the last lines of the result, about what is still wrong or in doubt."""
         return []
+
+    def describe_work(self, history: RunHistory) -> str:
+        """Say in one line which Kubernetes objects the run has changed; "" if it is about none."""
+        return ""
 
     def list_objects(self, history: RunHistory) -> list[dict[str, str]]:
         """Return the ``name`` and the ``outcome`` of each Kubernetes object of the run, for its report."""

@@ -1,11 +1,16 @@
 """``runbook finish``: remove the files of a run from its hosts."""
 
+import contextlib
+import io
+import os
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from runbook.base.errors import RunbookError, UsageError
+from runbook.base import expiry
+from runbook.base.errors import Interrupted, RunbookError, UsageError
 from runbook.base.layout import Screen
+from runbook.base.state_directory import DELETIONS_DAYS, state_path
 from runbook.base.text import listed, visible
 from runbook.engine.runs import directory as runs
 from runbook.engine.runs.journal import Journal
@@ -19,8 +24,11 @@ from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
 from runbook.operate.registry import extension_of
 from runbook.operate.replay import replay
+from runbook.operate.selection.run_selection import list_unclosed_runs
 from runbook.operate.session import Session, open_engine
+from runbook.operate.view.progress import waiting
 from runbook.operate.view.progress.listener import ProgressView
+from runbook.operate.view.progress.plain import PlainView
 from runbook.operate.wrap_up import discarding, only_copies, replaced_run
 from runbook.operate.wrap_up.ended_elsewhere import close_if_ended_elsewhere
 from runbook.plan.events import Event
@@ -86,6 +94,51 @@ def finish(run: runs.Run, options: FinishOptions, confirm: Callable[[str], None]
     for note in extension_of(plan).release_copies(plan, history):
         print(note, file=sys.stderr)
     return Finished(history)
+
+
+def close_expired_runs() -> list[str]:
+    """Finish the complete reverts and undeletes that have rested for a week, and return the IDs of those it has closed.
+
+    This never raises. If a run cannot be closed, it stays as it is, and a warning has the command that closes it.
+    """
+    closed = []
+    with contextlib.suppress(KeyboardInterrupt, OSError, RunbookError):
+        for run, history in _find_expired_runs():
+            if _close_expired_run(run, history):
+                closed.append(run.id)
+    return closed
+
+
+def _close_expired_run(run: runs.Run, history: RunHistory) -> bool:
+    """Return True if the run is closed now. Its journal keeps its date, so that newer runs stay first in each list."""
+    before = run.journal_path.stat()
+    options = FinishOptions(accept=bool(history.absent))
+    try:
+        with waiting.showing_activity(sys.stderr, f"removing the files of the old run {run.id}"):
+            finish(run, options, lambda _: None, PlainView(io.StringIO(), patience=0))
+    except Interrupted:
+        raise
+    except RunbookError as error:
+        warning = (
+            f"warning: the files of an old run could not be removed ({error.reference}), so runbook tries again later. "
+            f"If one of its hosts is gone for good, type: runbook finish {run.id} --accept"
+        )
+        print(_wrap(warning), file=sys.stderr)
+        return False
+    finally:
+        os.utime(run.journal_path, ns=(before.st_atime_ns, before.st_mtime_ns))
+    return True
+
+
+def _find_expired_runs() -> list[tuple[runs.Run, RunHistory]]:
+    """Return the runs that need no `finish`, and whose journals are as old as an expired copy of deleted objects."""
+    by_journal = {
+        local_run.run.journal_path: (local_run.run, local_run.history)
+        for local_run in list_unclosed_runs()
+        if local_run.history and local_run.needs_no_finish and not local_run.history.is_outdated
+    }
+    lifetimes = dict.fromkeys(by_journal, DELETIONS_DAYS * 86400)
+    return [by_journal[path] for path in expiry.find_expired(lifetimes, state_path() / "overdue-runs-v1.json")]
 
 
 def _needs_no_acceptance(run: runs.Run, history: RunHistory) -> bool:

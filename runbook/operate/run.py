@@ -92,7 +92,7 @@ def _start_repair(
     findings = None
     if confirm:
         findings = _require_passing_checks(prepared, plan)
-        _ask_about_entries(prepared, plan, consent, findings)
+        consent.put_question(repair_view.format_prompt(plan, prepared.inputs, prepared.procedure, findings), findings)
     return _create_and_run(prepared, plan, make_progress(), consent, findings, previewed_digest)
 
 
@@ -108,7 +108,7 @@ def _start_revert(
         return NoRunNeeded(result)
     consent = Consent(confirm)
     if confirm:
-        _ask_about_entries(prepared, plan, consent, findings)
+        consent.put_question(extension.format_question(plan, prepared.inputs, findings), findings)
     return _create_and_run(prepared, plan, make_progress(), consent, findings, previewed_digest)
 
 
@@ -123,11 +123,6 @@ def _require_passing_checks(prepared: PreparedRun, plan: Plan) -> Sequence[Findi
     if refusal := verdict.build_refusal():
         raise refusal
     return verdict.findings
-
-
-def _ask_about_entries(prepared: PreparedRun, plan: Plan, consent: Consent, findings: Sequence[Finding]) -> None:
-    question = repair_view.format_prompt(plan, prepared.inputs, prepared.procedure, findings)
-    consent.put_question(question, findings)
 
 
 def _create_and_run(

@@ -192,6 +192,8 @@ def _add_aftercare(failure: RunbookError, history: RunHistory, plan: Plan) -> No
         failure.aftercare = aftercare.format_tasks_and_warnings(history, plan)
         failure.essentials = aftercare.format_loss(history, plan)
         failure.above = aftercare.count_tasks_and_warnings(history, plan)
+        if result := extension_of(plan).state_result(history):
+            failure.message = f"{result}\n{failure.message}"
 
 
 def _require_login_files(plan: Plan, run: Run, journal: Journal) -> None:

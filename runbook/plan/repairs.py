@@ -261,6 +261,7 @@ class Undelete(Repair):
     """The plan's first host with an API server."""
 
     verb = "undelete"
+    question = "Bring these objects back?"
     options: ClassVar[tuple[str, ...]] = (
         "from",
         "encryptionConfig",

@@ -6,7 +6,6 @@ import sys
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, override
 
-from runbook.base.layout import Screen
 from runbook.engine.runs import migrations
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.extension import RepairExtension, Wording
@@ -25,7 +24,7 @@ from runbook.revert.view import result
 # `status` and `report` need only the procedure.
 lazy from runbook.revert.checks.beforehand import NOTHING_TO_UNDELETE
 lazy from runbook.revert.preparation import deleted_copies, deleted_objects
-lazy from runbook.revert.view import reverted_fields
+lazy from runbook.revert.view import question, reverted_fields
 
 _REVERT_WORDING = Wording(
     purpose="revert objects",
@@ -42,8 +41,11 @@ class Reverts(RepairExtension):
     """Reads the objects before anything else, and keeps track of their saved copies."""
 
     reads_source_first = True
+    has_brief_progress = True
+    state_result = staticmethod(result.state_result)
     list_tasks = staticmethod(result.list_tasks)
     format_remainder = staticmethod(result.format_remainder)
+    describe_work = staticmethod(result.describe_work)
     list_objects = staticmethod(result.list_objects)
 
     @override
@@ -75,8 +77,12 @@ class Reverts(RepairExtension):
         return reverted_fields.format_differences(plan) if plan.deleted_objects else []
 
     @override
-    def format_first_changes(self, plan: Plan, screen: Screen) -> list[str]:
-        return reverted_fields.format_first_differences(plan, screen)
+    def format_dry_run(self, plan: Plan, inputs: RunInputs, findings: Sequence[Finding], verdict: str) -> list[str]:
+        return question.format_stakes(plan, inputs, findings, verdict)
+
+    @override
+    def format_question(self, plan: Plan, inputs: RunInputs, findings: Sequence[Finding]) -> str:
+        return question.format_question(plan, inputs, findings)
 
     @override
     def end_without_run(self, plan: Plan, findings: Sequence[Finding]) -> str:

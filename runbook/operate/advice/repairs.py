@@ -17,7 +17,7 @@ from runbook.operate.registry import procedure_of_run
 from runbook.plan import check_ids, command_lines, repair_order
 from runbook.plan.finding import NOT_BACK
 from runbook.plan.reason import LEARNER_DIFFERS
-from runbook.plan.repairs import Revert, name_operation, repairs_in_header
+from runbook.plan.repairs import name_operation, repairs_in_header
 from runbook.plan.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.plan.states import FINISHED, StepState
 from runbook.plan.step import Effect, Phase, Scope, Step
@@ -32,6 +32,12 @@ NOT_MEASURED = "A repair stops services on one host at a time, and does not meas
 def stops_services(header: Mapping[str, Any]) -> bool:
     """Return True if a journal's first line is of a repair that may stop services."""
     return any(repair.changes_hosts for repair in repairs_in_header(header))
+
+
+def needs_no_finish(history: RunHistory) -> bool:
+    """Return True for a complete run that has only changed objects. A later command closes such a run."""
+    is_of_objects = bool(history.repairs) and not stops_services(history.header)
+    return is_of_objects and history.status == RunStatus.COMPLETE
 
 
 def _repair_steps(history: RunHistory) -> list[Step]:
@@ -102,9 +108,9 @@ def list_statements(history: RunHistory) -> list[str]:
     kept_notes = []
     touches_services = stops_services(history.header)
     if has_changed_cluster(history) and not (history.closed or history.finishing):
+        how_long = "for at least a week" if needs_no_finish(history) else "until `runbook finish`"
         kept_notes = [
-            f"{what} are kept on the hosts until `runbook finish`"
-            for what in repair_order.describe_kept_files(history.repairs)
+            f"{what} are kept on the hosts {how_long}" for what in repair_order.describe_kept_files(history.repairs)
         ]
     if history.status == RunStatus.COMPLETE:
         if fenced := listed(repair_order.fenced_nodes(history.repairs)):
@@ -268,11 +274,11 @@ def advice_for_repair(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
                 report,
                 finish,
             )
-        return report, finish
+        return (report,) if needs_no_finish(history) else (report, finish)
     if history.status == RunStatus.UNVERIFIED and not history.unapproved_digest:
         accept = NextStep(f"{finish.command} --accept", "closes the run in its current state")
         resume = NextStep(f"runbook resume {run_id}", "runs the checks again")
-        if all(isinstance(repair, Revert) for repair in history.repairs):  # triage does not look at objects
+        if not stops_services(history.header):  # triage does not look at objects
             return resume, accept
         triage = _triage_command(history, "shows which problems remain. The hosts are no longer locked")
         return resume, triage, accept

@@ -133,12 +133,15 @@ class PreflightResult:
         if self.error:
             return []
         screen = Screen.current()
-        stakes = self._summarize_stakes(screen, max_kinds)
-        verdict = f"PASSED: `runbook run` would accept this plan now. {stakes.reminder(screen)}"
+        verdict = "PASSED: `runbook run` would accept this plan now."
+        lines = extension_of(self.plan).format_dry_run(self.plan, self.inputs, self.findings, verdict)
+        if not lines:
+            stakes = self._summarize_stakes(screen, max_kinds)
+            lines = [*stakes.lines(screen), *screen.wrap(f"{verdict} {stakes.reminder(screen)}")]
         next_steps = self.next_steps
         if isinstance(self.plan, RestorePlan) and any(finding.do == TRIAGE_FIRST for finding in self.findings):
             next_steps = (advise_triage_first(self.plan), *next_steps)
-        return [*stakes.lines(screen), *screen.wrap(verdict), *format_closing("", "", next_steps, screen)]
+        return [*lines, *format_closing("", "", next_steps, screen)]
 
     def _summarize_stakes(self, screen: Screen, max_kinds: int) -> StakesSummary:
         if self.plan.repair:

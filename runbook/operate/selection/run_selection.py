@@ -20,6 +20,7 @@ from runbook.engine.runs.local_checks import local_plan_files
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.advice import run_commands
 from runbook.operate.advice.explanation import describe_unreadable
+from runbook.operate.advice.repairs import needs_no_finish
 from runbook.operate.approved_plan import try_load_plan
 from runbook.operate.replay import replay_run
 from runbook.operate.selection import plan_handle
@@ -57,6 +58,11 @@ class LocalRun(NamedTuple):
     def is_left_for_snapshot(self) -> bool:
         """True if the journal says that the rollback is done everywhere, and has kept the snapshot."""
         return self.history is not None and self.history.is_left_for_snapshot
+
+    @property
+    def needs_no_finish(self) -> bool:
+        """True for a complete revert or undelete."""
+        return self.history is not None and needs_no_finish(self.history)
 
     @property
     def is_unfinished(self) -> bool:
@@ -102,6 +108,7 @@ def select_run(name: str | None, verb: str) -> Run:
     Without a name, this is the only open run. If several are open: for ``resume``, ``rollback`` and ``diagnose`` the
     only unfinished one. For ``status`` and ``serve`` it is the newest unfinished run, else the newest open one, else
     the newest of all: asking for the status is never a mistake. For ``report`` it is the newest run with an outage.
+    A complete revert or undelete counts as open only while it is the newest run.
     """
     if plan := load_named_plan(name):
         return select_by_plan(plan, verb)
@@ -111,7 +118,9 @@ def select_run(name: str | None, verb: str) -> Run:
     if verb == "report" and (run_with_outage := next(filter(_had_outage, all_runs), None)):
         return run_with_outage
     unclosed = _load_unclosed_runs(all_runs)
-    open_runs = _keep_open_runs(unclosed)
+    newest = max(all_runs, key=lambda run: plan_handle.start_time_in(run.id), default=None)
+    meant = [local_run for local_run in unclosed if not local_run.needs_no_finish or local_run.run == newest]
+    open_runs = _keep_open_runs(meant)
     unfinished = [local_run for local_run in open_runs if local_run.is_unfinished]
     if len(open_runs) == 1:
         return open_runs[0].run
@@ -130,7 +139,7 @@ def select_run(name: str | None, verb: str) -> Run:
         )
     if not open_runs:
         prefix = f"there is nothing to {verb}: " if verb in ("resume", "finish") else ""
-        reason = "no run is open" if keepers else "all runs are closed"
+        reason = "no run is open" if unclosed else "all runs are closed"
         raise _known_runs_error(f"{prefix}{reason}; name the run that you mean", all_runs, "report")
     candidates = unfinished if verb in ("resume", "rollback") and unfinished else _runs_accepting(open_runs, verb)
     if not candidates:
@@ -158,7 +167,8 @@ def _drop_invalid_runs(all_runs: Iterable[Run]) -> list[Run]:
 
 def list_other_open_runs(selected_run: Run) -> list[dict[str, str]]:
     """The other open runs, with their states."""
-    return [local_run.document() for local_run in list_unclosed_runs() if local_run.run != selected_run]
+    others = (local_run for local_run in list_unclosed_runs() if local_run.run != selected_run)
+    return [local_run.document() for local_run in others if not local_run.needs_no_finish]
 
 
 def load_named_plan(name: str | None) -> Plan | None:
@@ -285,7 +295,7 @@ def _list_open_runs_on_hosts(plan: Plan) -> list[Run]:
     found = []
     for local_run in _keep_open_runs(_load_unclosed_runs(_list_namesakes(plan))):
         run_plan = local_run.history and try_load_plan(local_run.run, local_run.history)
-        if run_plan and plan_handle.shares_a_host(plan, run_plan):
+        if run_plan and plan_handle.shares_a_host(plan, run_plan) and not local_run.needs_no_finish:
             found.append(local_run.run)
     return found
 
@@ -418,6 +428,7 @@ def _is_command_advised(local_run: LocalRun, verb: str) -> bool:
     return (
         local_run.history is None
         or verb in ("report", "diagnose", "status", "serve")
+        or (verb == "finish" and local_run.needs_no_finish)
         or any(command.startswith(f"runbook {verb} ") for command in _advised_commands(local_run))
     )
 

@@ -111,7 +111,7 @@ def _format_difference_lines(comparison: DatabaseComparison) -> Iterator[str]:
 def format_change(change: ObjectChange) -> Iterator[str]:
     """Yield a line for the object, and the lines for its changed fields."""
     yield f"~ {change.object}"
-    yield from (f"    {line}" for field in change.fields for line in _format_field(field))
+    yield from (f"    {line}" for field in change.fields for line in format_field(field))
     if change.unreadable:
         yield f"    the stored bytes differ: {_REASONS[change.unreadable]} ({change.unreadable})"
 
@@ -156,7 +156,8 @@ def _format_json_member(name: str, items: Iterable[object], indent: int | None =
     yield f"\n  {closing}" if comma else closing
 
 
-def _format_field(field: Json) -> list[str]:
+def format_field(field: Json) -> list[str]:
+    """Return one line with both values of a field; for a text of several lines, a heading and a unified diff."""
     old = field.get("before")
     new = field.get("after")
     if isinstance(old, str) and isinstance(new, str) and "\n" in old and "\n" in new:

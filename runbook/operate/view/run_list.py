@@ -9,7 +9,7 @@ from runbook.base.text import columns, duration, format_timestamp, printable
 from runbook.engine.runs import migrations
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.advice.explanation import describe_unreadable
-from runbook.operate.registry import procedure_of_run
+from runbook.operate.registry import extension_of_run, procedure_of_run
 from runbook.operate.view.status import needs_a_process
 
 EMPTY_CELL = "-"
@@ -32,6 +32,8 @@ class RunRow(NamedTuple):
     outage: str = EMPTY_CELL
     controllers_stopped: str = EMPTY_CELL
     last_activity: str = EMPTY_CELL
+    work: str = ""
+    """What a revert or an undelete has undone. It is no column, and stands below the other cells."""
 
 
 HEADING = RunRow("RUN", "STATE", "STEP", "OUTAGE (TOTAL)", "CONTROLLERS STOPPED", "LAST ACTIVITY")
@@ -61,6 +63,7 @@ def build_row(history: RunHistory, *, is_running: bool) -> RunRow:
         outage=outage if history.outages else EMPTY_CELL,
         controllers_stopped=controllers_stopped if history.outages else EMPTY_CELL,
         last_activity=format_timestamp(history.lines[-1]["at"]) if history.lines else EMPTY_CELL,
+        work=extension_of_run(history).describe_work(history),
     )
 
 
@@ -80,10 +83,13 @@ def build_unreadable_row(run_id: str, error: RunbookError) -> RunRow:
 def format_runs(rows: Sequence[RunRow], screen: Screen) -> str:
     """Return the list, in the given order."""
     rows = [RunRow(*map(printable, row)) for row in rows]
-    table = columns([HEADING, *rows])
-    if screen.count_rows(table) == len(table):
-        return "\n".join(table)
-    return "\n".join(line for row in rows for line in _format_paragraph(row, screen))
+    table = columns([row[:-1] for row in (HEADING, *rows)])
+    fits = screen.count_rows(table) == len(table)
+    lines = table[:1] if fits else []
+    for row, table_line in zip(rows, table[1:], strict=True):
+        lines += [table_line] if fits else _format_paragraph(row, screen)
+        lines += screen.wrap(row.work, "  ") if row.work else []
+    return "\n".join(lines)
 
 
 def _format_paragraph(row: RunRow, screen: Screen) -> list[str]:

@@ -60,7 +60,6 @@ ADVICE_BY_VOLUME_FATE = {
 }
 NOTHING_TO_UNDELETE = {"no_work": True}
 """The ``data`` of the finding that no step would change anything."""
-EXISTING = "existing"
 MAX_JOURNALLED_NAMES = 20_000
 """So many names leave the journal room for further verifications. The undo goes by the host's list, which has all."""
 _MAX_NAMES_PER_NOTE = 2000
@@ -194,7 +193,9 @@ class Undeletable(
         if to_create:
             kinds = list_briefly((f"{kind} {count}" for kind, count in counts.items()), 30)
             yield self.ok(
-                "", f"{plural(len(to_create), 'object')} to create: {kinds}", {"about": "create", "kinds": dict(counts)}
+                "",
+                f"{plural(len(to_create), 'object')} to create: {kinds}",
+                {"about": note_ids.TO_CREATE, "kinds": dict(counts)},
             )
         elif not cluster_objects.revert_entries(plan):
             patches = [
@@ -226,7 +227,7 @@ class Undeletable(
             return
         if comparison.restored:
             disks = [str(volumes.volume_of(item)) for item, fate in volumes.fates(cluster) if fate is VolumeFate.FINE]
-            data = {"about": EXISTING, "names": [*disks, *comparison.restored][:MAX_JOURNALLED_NAMES]}
+            data = {"about": note_ids.EXISTING, "names": [*disks, *comparison.restored][:MAX_JOURNALLED_NAMES]}
             yield self.ok("", f"these objects exist as they were: {list_briefly(comparison.restored)}", data)
         for item in (item for item in cluster.items if item.additions):  # the run completes it
             comparison.differing.pop(str(item.id), None)
@@ -239,7 +240,7 @@ class Undeletable(
                 "",
                 saw,
                 READ_THE_OLD_OBJECT,
-                {"about": "differing", "names": list(comparison.differing)[:_MAX_NAMES_PER_NOTE]},
+                {"about": note_ids.DIFFERING, "names": list(comparison.differing)[:_MAX_NAMES_PER_NOTE]},
             )
 
 

@@ -294,7 +294,7 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
     def _report_restarts(self, outcomes: _Outcomes) -> Iterator[Finding]:
         written = outcomes.of(_Outcome.REVERTED, _Outcome.UNMANAGED, _Outcome.RESTARTED)
         if names := [item.id for item in written if item.is_restarted]:
-            yield self.ok("", f"this run has restarted {list_briefly(names)}", _list_names("restarted", names))
+            yield self.ok("", f"this run has restarted {list_briefly(names)}", _list_names(note_ids.RESTARTED, names))
         if names := [item.id for item in outcomes.of(_Outcome.NOT_RESTARTED)]:
             saw = f"the run could not restart {list_briefly(names)}, whose pods may keep values of the mistake"
             do = "restart them once their ConfigMaps and Secrets are right"

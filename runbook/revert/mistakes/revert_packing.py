@@ -158,7 +158,7 @@ def _find_notes(reversal: Reversal, states: States, read: ReadObject) -> Iterato
         yield ParcelNote("already-back", f"these have their earlier content already: {list_briefly(names)}", "", names)
     if names := [label(key) for key in reversal.older]:
         saw = f"left out, because the restored data is newer than the replaced data here: {list_briefly(names)}"
-        yield ParcelNote("older", saw, "", names)
+        yield ParcelNote(note_ids.OLDER, saw, "", names)
     yield from describe_kept_fields(reversal.kept)
     if lasting := [
         f"{label(key)} ({format_path(path)})"

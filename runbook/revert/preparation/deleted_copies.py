@@ -17,7 +17,6 @@ from runbook.plan.step import RunInputs
 from runbook.plan.transport import Hosts
 from runbook.revert.apply import cluster_objects, source_comparison, volumes
 from runbook.revert.checks.afterwards import Undeleted
-from runbook.revert.checks.beforehand import EXISTING
 from runbook.revert.parcel.scopes import Purpose
 from runbook.revert.saved.kept_copy import RECENT_SUFFIX, KeptCopy
 from runbook.revert.view.result import UNDELETE_ENDED
@@ -119,7 +118,9 @@ def release_copies_without_run(findings: Sequence[Finding]) -> Iterator[str]:
     """
     copies = set(copies_by_entry(findings).values())
     _update_owed_objects(
-        copies, _names_in_findings(finding for finding in findings if finding.data.get("about") == EXISTING), set()
+        copies,
+        _names_in_findings(finding for finding in findings if finding.data.get("about") == note_ids.EXISTING),
+        set(),
     )
     for copy in copies:
         with copy.recording() as record:

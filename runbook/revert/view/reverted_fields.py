@@ -1,21 +1,16 @@
-"""The fields that a revert changes: the first ones for the question, and all for the dry run. Secrets are masked."""
+"""The fields that a revert changes, in full. Secrets are masked."""
 
 from collections.abc import Iterator
-from itertools import batched, islice
+from itertools import batched
 
-from runbook.base.layout import Screen
-from runbook.base.text import plural, visible
+from runbook.base.text import visible
 from runbook.operate.view.objects import format_change
 from runbook.plan.plan import Plan
 from runbook.revert.apply import cluster_objects, updates
 from runbook.revert.merge.content import content_of
 from runbook.revert.parcel import parcel
 from runbook.revert.parcel.helm import is_record_name
-from runbook.revert.parcel.item import UPDATE
 from runbook.snapshots.etcd_files.objects.comparison import ObjectChange, find_differences
-
-_FIRST_OBJECTS = 5
-_LINES_PER_OBJECT = 4
 
 
 def format_differences(plan: Plan) -> list[str]:
@@ -29,21 +24,6 @@ def format_differences(plan: Plan) -> list[str]:
     ]
     heading = "WHAT THE REVERT CHANGES, from now to afterwards (+ is created if it is missing, - is deleted)"
     return [heading, *map(visible, lines), ""] if lines else []
-
-
-def format_first_differences(plan: Plan, screen: Screen) -> list[str]:
-    """Return the first changed fields of the first objects, each cut to the width of the screen."""
-    lines = []
-    for name, *fields in islice(map(format_change, list_updates(plan.deleted_objects)), _FIRST_OBJECTS):
-        lines += [name, *fields[:_LINES_PER_OBJECT]]
-        if len(fields) > _LINES_PER_OBJECT:
-            lines.append(f"    and {plural(len(fields) - _LINES_PER_OBJECT, 'more line')}")
-    if not lines:
-        return []
-    count = sum(item.change == UPDATE for item in parcel.read_changed_items(plan.deleted_objects))
-    if count > _FIRST_OBJECTS:
-        lines.append(f"and {plural(count - _FIRST_OBJECTS, 'more object')}")
-    return ["Changed fields, from now to afterwards:", *(screen.cut(f"  {visible(line)}") for line in lines)]
 
 
 def format_fields(packed: bytes) -> list[str]:

@@ -6,12 +6,11 @@ from dataclasses import replace
 import pytest
 
 from runbook.control_plane.checks.surveyed import SurveyAnswers
-from runbook.operate.registry import procedure_for_plan
-from runbook.operate.view.preview.repair import format_prompt
 from runbook.plan.step import Result, RunInputs
 from runbook.revert.checks.afterwards import UndeletedWork
 from runbook.revert.checks.beforehand import LIVE_OBJECTS, LiveObjects, Undeletable
 from runbook.revert.parcel import parcel
+from runbook.revert.view.question import format_question
 from tests.support import repair_plans
 from tests.support.deleted_shop import BOOK, CLAIM, DONE, DYING, PLAN, SHOP, WEB, make_object, pack_parcel, volume
 from tests.support.golden import golden
@@ -41,8 +40,10 @@ def test_the_undelete_prompt_has_the_recorded_wording():
     )
     held = make_object("Book", "main", {**DYING, "finalizers": ["example.com/drop"]})
     golden(
-        format_prompt(
-            PLAN, RunInputs(), procedure_for_plan(PLAN), judged(made, make_object("Namespace", "shop", DYING), held)
+        format_question(
+            replace(PLAN, deleted_objects=made),
+            RunInputs(),
+            judged(made, make_object("Namespace", "shop", DYING), held),
         )
     )
 

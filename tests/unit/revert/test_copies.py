@@ -90,7 +90,7 @@ def test_the_saved_claim_wins_over_the_one_that_was_made_anew(world, compacts):
     both = world.undelete("pvc/data -n shop")["deleted-twice"]
     assert world.live[key(CLAIM)]["spec"]["volumeName"] == "disk"
     assert ("pv/disk" in both.saw, "pv/empty" in both.saw, len(KeptCopy.list_all())) == (True, True, 2)
-    assert [one.saw for one in undelete_doubts(world.past)] == [both.saw]
+    assert both.saw in [one.saw for one in undelete_doubts(world.past)]
 
 
 def test_of_two_deletions_both_are_saved_and_the_advice_takes_the_other(lost):
@@ -287,7 +287,8 @@ def test_a_backup_shows_its_age_and_whether_it_is_of_another_cluster(world, is_f
         world.put(make_object("Namespace", "kube-system"))
     found = world.undelete("ns/shop, from: /backup.db")
     assert "2026-04-09 14:00" in found["source"].saw
-    assert ("other-cluster" in found, bool(undelete_doubts(world.past))) == (is_foreign, is_foreign)
+    assert ("other-cluster" in found) is is_foreign
+    assert any(one.data["about"] == "other-cluster" for one in undelete_doubts(world.past)) is is_foreign
 
 
 def test_a_dependent_that_the_garbage_collector_has_yet_to_delete_is_not_back(world):

@@ -8,11 +8,8 @@ from dataclasses import replace
 import pytest
 
 from runbook.base.errors import FinalRefusal, NotFound, Refused, UsageError
-from runbook.base.layout import Screen
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.advice.repairs import advice_for_repair
-from runbook.operate.registry import procedure_for_plan
-from runbook.operate.view.preview import repair as repair_view
 from runbook.operate.view.report import aftercare
 from runbook.plan import note_ids
 from runbook.plan.file.problems import PlanErrors
@@ -30,6 +27,7 @@ from runbook.revert.parcel import parcel
 from runbook.revert.preparation import deleted_objects
 from runbook.revert.saved.kept_copy import KeptCopy
 from runbook.revert.view import reverted_fields
+from runbook.revert.view.question import format_question
 from runbook.snapshots.comparison.protection.choice import FORMER_SCHEDULE_TIME
 from runbook.snapshots.members.recovery import moment
 from tests.support import repair_plans
@@ -413,8 +411,8 @@ def test_the_question_shows_a_single_deletion_in_the_namespace_of_another_team(w
     packed = select(world, before, "/registry/", through=mark_revision(world))
     plan = replace(build_plan("namespace/shop", OLD_DATA), deleted_objects=packed)
     finding = Revertible().ok("", "", {"about": note_ids.CHANGES, **parcel.read_summary(packed)})
-    stakes = repair_view.summarize_stakes(plan, RunInputs(), procedure_for_plan(plan), [finding], Screen.current())
-    assert "zoo: 1 back" in " ".join(" ".join(stakes.objects).split())
+    question = format_question(plan, RunInputs(), [finding])
+    assert "zoo: 1 back" in " ".join(question.split())
     assert "+ configmap/zoo/unwanted" in reverted_fields.format_differences(plan)
 
 

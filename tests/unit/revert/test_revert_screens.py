@@ -7,7 +7,6 @@ import pytest
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.advice.outage import describe_position
 from runbook.operate.registry import procedure_for_plan
-from runbook.operate.view.preview import repair as repair_view
 from runbook.operate.view.progress.tracker import Tracker
 from runbook.operate.view.status_page.content import build_content
 from runbook.operate.view.status_page.server import render_page
@@ -18,6 +17,7 @@ from runbook.plan.repairs import repairs_for_journal
 from runbook.plan.run_status import RunStatus
 from runbook.plan.step import RunInputs
 from runbook.revert.preparation import deleted_objects
+from runbook.revert.view.question import format_question
 from runbook.revert.view.result import list_objects
 from tests.support.deleted_shop import SHOP
 from tests.support.journal_lines import HEADER
@@ -35,7 +35,7 @@ def plan(world):
 
 
 def test_the_question_speaks_neither_of_a_repair_nor_of_kinds_that_are_not_involved(plan):
-    question = repair_view.format_prompt(plan, RunInputs(), procedure_for_plan(plan), []).lower()
+    question = format_question(plan, RunInputs(), []).lower()
     assert [word for word in ("repair", "volume", "statefulset", "workload") if word in question] == []
 
 

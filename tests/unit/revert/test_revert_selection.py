@@ -6,13 +6,13 @@ from dataclasses import replace
 import pytest
 
 from runbook.base.errors import FinalRefusal, Refused
-from runbook.base.layout import Screen
 from runbook.plan import note_ids
+from runbook.plan.step import RunInputs
 from runbook.revert.apply import updates
 from runbook.revert.parcel import parcel
 from runbook.revert.saved import migrations
 from runbook.revert.saved.kept_copy import REVERT_SUFFIX, KeptCopy
-from runbook.revert.view.reverted_fields import format_first_differences
+from runbook.revert.view.question import format_question
 from tests.support.deleted_shop import make_object
 from tests.unit.revert.test_merge import manager
 from tests.unit.revert.test_revert import (
@@ -260,7 +260,7 @@ def test_the_question_shows_the_changed_fields_and_masks_secrets(world):
     before = mark_revision(world)
     world.put(change(secret, data={"password": "YmFk"}), change(prices, data={"value": "bad"}))
     plan = replace(build_plan("namespace/shop", OLD_DATA), deleted_objects=select(world, before))
-    lines = [line.strip() for line in format_first_differences(plan, Screen.current())]
+    lines = [line.strip() for line in format_question(plan, RunInputs(), []).splitlines()]
     assert 'data.value: "bad" -> "good"' in lines
     assert 'data.password: "<masked>" -> "<masked>"' in lines
     assert "Z29vZA" not in json.dumps(lines)

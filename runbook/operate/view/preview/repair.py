@@ -6,9 +6,7 @@ from runbook.base.layout import Screen
 from runbook.base.text import listed, printable, visible
 from runbook.operate.advice import findings as finding_text
 from runbook.operate.before_the_run import warns_of_other_data
-from runbook.operate.registry import extension_of
 from runbook.operate.view.preview import addresses
-from runbook.operate.view.preview.changed_objects import format_counts, list_hazard_rows
 from runbook.operate.view.preview.summary_rows import (
     StakesSummary,
     SummaryRow,
@@ -16,13 +14,11 @@ from runbook.operate.view.preview.summary_rows import (
     format_rows,
     newer_data_row,
 )
-from runbook.plan import check_ids, note_ids, repair_order
+from runbook.plan import repair_order
 from runbook.plan.finding import Finding
 from runbook.plan.plan import Plan
 from runbook.plan.procedure import Procedure
-from runbook.plan.repairs import Revert
 from runbook.plan.step import RunInputs
-from runbook.snapshots.comparison.count import CountedObjects
 
 
 def list_repairs(plan: Plan) -> list[tuple[str, str]]:
@@ -51,7 +47,10 @@ def describe_impact(plan: Plan) -> list[str]:
 def describe_kept_files(plan: Plan) -> str:
     """Return the sentence about what stays on the hosts."""
     what = "; ".join(repair_order.describe_kept_files(plan.repair))
-    return f"{what.capitalize()} are kept until `runbook finish`." if what else "No data changes."
+    how_long = (
+        "until `runbook finish`" if any(repair.changes_hosts for repair in plan.repair) else "for at least a week"
+    )
+    return f"{what.capitalize()} are kept {how_long}." if what else "No data changes."
 
 
 def list_steps_without_undo(procedure: Procedure) -> list[str]:
@@ -68,12 +67,7 @@ def summarize_stakes(
     dropped = list(dict.fromkeys(repair.target for repair in plan.repair if repair.changes_members))
     newer = [finding for finding in warnings if warns_of_other_data(finding) and finding.host in dropped]
     rest = [finding for finding in warnings if finding not in newer]
-    sources = [
-        finding
-        for finding in findings
-        if finding.check == check_ids.UNDELETABLE and finding.data.get("about") == "source"
-    ]
-    seen = finding_text.passed_finding_texts(finding for finding in findings if finding not in sources)
+    seen = finding_text.passed_finding_texts(findings)
     facts = [
         *(SummaryRow("Found", text) for text in seen),
         *(SummaryRow(label.capitalize(), text) for label, text in addresses.describe_moves(plan)),
@@ -84,16 +78,10 @@ def summarize_stakes(
         f"{repair.other_data_dir} on {repair.target}" for repair in plan.repair if repair.other_data_dir
     )
     until = "the first step that cannot be undone begins" if without_undo_steps else "you type `runbook finish`"
-    source = (
-        "; ".join(finding.saw for finding in sources)
-        or other_data_dirs
-        or "the cluster's current data; no backup is restored"
-    )
-    noun = plan.repair[0].noun
     summary = [
         cluster_row(plan, inputs),
-        SummaryRow(noun.capitalize(), "; ".join(str(repair).removeprefix(f"{noun} ") for repair in plan.repair)),
-        SummaryRow("Source", source),
+        SummaryRow("Repair", "; ".join(map(str, plan.repair))),
+        SummaryRow("Source", other_data_dirs or "the cluster's current data; no backup is restored"),
         SummaryRow(
             "You lose", f"any write that {other_data_dirs} lacks" if other_data_dirs else _describe_loss(plan, newer)
         ),
@@ -103,14 +91,7 @@ def summarize_stakes(
         SummaryRow("Rollback", f"possible until {until}"),
     ]
     objects = [*finding_text.verbatim_lines(findings), *format_rows(screen, facts)]
-    changes = next((finding.data for finding in findings if finding.data.get("about") == note_ids.CHANGES), None)
-    if not changes:
-        return StakesSummary(rest, summary, objects)
-    hazards = {hazard: CountedObjects.from_stored(named) for hazard, named in changes["named"].items()}
-    # Another team's change at the time of the mistake is selected too, and its namespace has the smallest count.
-    counts = format_counts(screen, changes, max_namespaces=len(changes["namespaces"]))
-    first = extension_of(plan).format_first_changes(plan, screen)
-    return StakesSummary(rest, summary, [*objects, *counts, *first], list_hazard_rows(hazards, is_counted=True))
+    return StakesSummary(rest, summary, objects)
 
 
 def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:
@@ -121,10 +102,6 @@ def _describe_loss(plan: Plan, newer: Sequence[Finding]) -> str:
         lost.append(f"the copy of the data on {leaving}; the other members keep their data")
     elif joining := listed(repair.target for repair in plan.repair if repair.adds_member):
         lost.append(f"none of the cluster's data; any old data on {joining} is set aside")
-    if any(isinstance(repair, Revert) for repair in plan.repair):
-        deletes = any(isinstance(repair, Revert) and repair.delete_new for repair in plan.repair)
-        new = ", and the new objects that it deletes" if deletes else ""
-        lost.append(f"only the values that the revert replaces{new}. A rollback brings them back")
     if any(repair.defragments for repair in plan.repair):
         lost.append("etcd's old revisions, which are compacted")
     return "; ".join(lost) or "no data, because this repair replaces no member's data"

@@ -21,6 +21,7 @@ from runbook.base.text import duration, printable, utc, visible
 from runbook.engine.runs.journal import Line
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.advice.outage import describe_controller_stop
+from runbook.operate.registry import extension_of
 from runbook.operate.view.progress.activity import describe_activity, describe_phase, explain_interruption
 from runbook.operate.view.progress.keys import KeyReader
 from runbook.operate.view.progress.listener import RunStart, describe_dropped, describe_ending, format_timer
@@ -69,7 +70,8 @@ class LiveView:
 
     def start(self, start: RunStart) -> None:
         """Start drawing, at most eight times a second."""
-        self.tracker = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True)
+        quiet = extension_of(start.plan).has_brief_progress
+        self.tracker = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True, quiet=quiet)
         self.run = start.run
         self.began = self.time.now()
         with contextlib.suppress(Exception):
@@ -79,13 +81,15 @@ class LiveView:
             WARNERS.append(self._say)
             VIEW_PAUSERS.append(self._paused)
             threading.Thread(target=self._refresh, name="live", daemon=True).start()
-        self._say(f"{start.run}: {'this command started' if start.earlier_lines else 'started'} {utc(self.began)}")
+        if not quiet:
+            self._say(f"{start.run}: {'this command started' if start.earlier_lines else 'started'} {utc(self.began)}")
 
     def _start_drawing(self) -> None:
         self._live = RichLive(
             console=self.console,
             get_renderable=self.view,
             auto_refresh=False,
+            transient=bool(self.tracker and self.tracker.quiet),
             redirect_stdout=False,
             redirect_stderr=False,
         )
@@ -132,7 +136,7 @@ class LiveView:
             self.shows_help = key == "?" and not self.shows_help
 
     def stop(self, error: RunbookError | None, history: RunHistory) -> None:
-        """Stop drawing. The last view stays on the screen."""
+        """Stop drawing. The last view stays on the screen, unless the tracker is quiet."""
         with self._mutex:
             self.ending_text = describe_ending(error, history, seconds_between(self.began, self.time.now()))
             self.shows_help = False

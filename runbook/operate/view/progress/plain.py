@@ -14,6 +14,7 @@ from runbook.base.text import duration, listed, printable, utc
 from runbook.engine.runs.entries import CheckResult, EngineStart, StepChange, entry_of
 from runbook.engine.runs.journal import Line
 from runbook.engine.runs.run_history import RunHistory
+from runbook.operate.registry import extension_of
 from runbook.operate.view.progress.activity import (
     describe_activity,
     describe_silent_hosts,
@@ -42,8 +43,13 @@ POLL_SECONDS = 0.2
 class PlainView:
     """One line for each notable event: the time since the start, the outage clock, step, host, message."""
 
-    def __init__(self, stream: TextIO | NonBlockingStream, patience: float = LONG_SILENCE) -> None:
+    def __init__(
+        self, stream: TextIO | NonBlockingStream, patience: float = LONG_SILENCE, *, may_be_brief: bool = False
+    ) -> None:
+        """``may_be_brief``: the stream is a terminal, so nobody keeps it as a log."""
         self.stream = stream
+        self.may_be_brief = may_be_brief
+        self._is_quiet = False
         self.patience = patience
         self.tracker: Tracker | None = None
         self.time = SteadyTime()
@@ -61,12 +67,16 @@ class PlainView:
 
     def start(self, start: RunStart) -> None:
         """Print the heading. From now on, print a message during long waits."""
-        self.tracker = Tracker(start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True)
+        self._is_quiet = self.may_be_brief and extension_of(start.plan).has_brief_progress
+        self.tracker = Tracker(
+            start.plan, start.procedure, start.earlier_lines, start.inputs, brief=True, quiet=self._is_quiet
+        )
         self._is_accepted_by_hosts = not start.earlier_lines
         self.began = self.time.now()
         self.last_printed_at = self.began
         began = f"{'this command started' if start.earlier_lines else 'started'} {utc(self.began)}"
-        self._say(f"{start.run}: {len(self.tracker.rows)} steps, hosts {', '.join(self.tracker.hosts)}; {began}")
+        if not self._is_quiet:
+            self._say(f"{start.run}: {len(self.tracker.rows)} steps, hosts {', '.join(self.tracker.hosts)}; {began}")
         VIEW_PAUSERS.append(self._paused)
         if self.patience:
             threading.Thread(target=self._watch, name="progress", daemon=True).start()
@@ -125,7 +135,8 @@ class PlainView:
         with self._mutex:
             if self._held_lines is None or not (error and history.was_refused):
                 self._print_held_lines()
-                self._say(f"ended: {describe_ending(error, history, seconds_between(self.began, self.time.now()))}")
+                if not self._is_quiet:
+                    self._say(f"ended: {describe_ending(error, history, seconds_between(self.began, self.time.now()))}")
             elif self._warnings:
                 for warning in describe_findings(self._warnings, brief=True):
                     self._say(printable(warning))

@@ -54,6 +54,8 @@ from runbook.plan.states import FINISHED, UNEVENTFUL, ProbeVerdict, StepState, j
 from runbook.plan.step import Command, Effect, Result, RunInputs, Target
 from runbook.plan.workers import MAX_PARALLEL_WORKERS
 
+_NOTICEABLE_SECONDS = 2.0
+"""Seconds from which on a step gets a message, even if only problems do."""
 _SLOW_SECONDS = 10.0
 """Seconds from which on a single command gets a message."""
 MAX_PHRASE_LENGTH = 80
@@ -86,6 +88,7 @@ class Tracker:
     """All steps, updated from the journal's lines in order. Without a plan there are messages, but no marks.
 
     ``brief``: for a view that is followed by the command's error, which has the blocking findings and the outcome.
+    ``quiet``: the routine of the run has no messages, apart from steps that take a while.
     """
 
     def __init__(
@@ -96,8 +99,10 @@ class Tracker:
         inputs: RunInputs | None = None,
         *,
         brief: bool = False,
+        quiet: bool = False,
     ) -> None:
         self.brief = brief
+        self.quiet = quiet
         self.plan = plan
         self.inputs = inputs or RunInputs()
         self.procedure = procedure
@@ -178,12 +183,28 @@ class Tracker:
         self.has_moved |= isinstance(entry, StateChange | StepChange)
         findings = [] if isinstance(entry, CheckResult) else self._flush_findings()
         words = getattr(self, f"_{entry.event}", self._other)(entry)
-        messages = [*findings, *words]
+        messages = [*findings, *(self._drop_routine(entry, words) if self.quiet else words)]
         if not isinstance(entry, Revival):  # that outage has ended, but not by this run, and nobody knows when
             messages += describe_outage_change(self.history, outage_count, down=was_down)
         if were_controllers_stopped and not self.history.are_controllers_stopped:
             messages.append(describe_controllers_back(self.history))
         return [_make_printable(message) for message in messages]
+
+    def _drop_routine(self, entry: Entry, messages: list[str]) -> list[str]:
+        """Return the messages about a line, unless it only says that all goes as planned."""
+        if isinstance(entry, EngineStart | StateChange) or (isinstance(entry, HostCommand) and entry.code == 0):
+            return []
+        if not (isinstance(entry, StepChange) and (row := self.rows.get(entry.step))):
+            return messages
+        if entry.to in (StepState.ACTING, StepState.UNDOING):
+            return []
+        if entry.to not in MARK_BY_FINAL_STATE:
+            return messages
+        seconds = seconds_between(row.began, entry.time) if row.began else 0.0
+        if seconds < _NOTICEABLE_SECONDS:
+            return []
+        verb = "undone" if entry.to == StepState.UNDONE else "done"
+        return [f"{self.label(row)} {row.step.name()}: {verb} in {duration(seconds)}"]
 
     def current(self) -> StepRow | None:
         """Return the step that is being done or undone."""
@@ -393,7 +414,8 @@ class Tracker:
             row.marks[host] = MARK_BY_FINAL_STATE.get(row.state, MARK_BY_VERDICT.get(verdict, mark))
 
     def _finding(self, entry: CheckResult) -> list[str]:
-        if not (entry.shown and self.brief):
+        is_in_result = entry.finding.severity == "ok" or self.history.status == RunStatus.VERIFYING
+        if not ((entry.shown and self.brief) or (is_in_result and self.quiet)):
             self.pending_findings.append(entry.finding)
         return []
 
