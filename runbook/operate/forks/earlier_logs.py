@@ -27,7 +27,7 @@ from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_
 from runbook.snapshots.etcd_files.wal.entries import Entries
 from runbook.snapshots.members.followed.as_copies import backup_of
 from runbook.snapshots.members.followed.restoring import BaseSnapshot, StoredLog
-from runbook.snapshots.members.recovery.change_log import LOOK_BACK_SECONDS, RELATED_SECONDS, ChangeLog, Restore
+from runbook.snapshots.members.recovery.change_log import RELATED_SECONDS, ChangeLog, Restore, look_back_from
 from runbook.snapshots.members.recovery.disks import Disk, HostDisk, open_host_disks
 from runbook.snapshots.members.recovery.history import LoggedWrites, read_newest_log, sort_newest_first
 from runbook.snapshots.members.recovery.kept_history import find_old_data
@@ -103,7 +103,7 @@ class LogSearch:
 
     def _open_window(self, disks: Sequence[HostDisk]) -> ChangeLog | None:
         disk = sort_newest_first(disks)[0]
-        if not (writes := read_window(disk, self.since - LOOK_BACK_SECONDS, self.stack)):
+        if not (writes := read_window(disk, look_back_from(self.since), self.stack)):
             return None
         self.member = disk.name
         return ChangeLog(f"the log of {disk.name}", writes, _find_first_time(writes), is_window=True)
@@ -152,11 +152,11 @@ class LogSearch:
     def _is_enough(self, log: ChangeLog) -> bool:
         """Return True if a log also shows how the wanted changes began. A revert needs exact revisions too."""
         if not self.revision:
-            return 0 < log.begins_at <= self.since - LOOK_BACK_SECONDS
+            return 0 < log.begins_at <= look_back_from(self.since)
         if not self._reaches_back(log):
             return False
         written_at = self._find_wanted_time(log)
-        has_beginnings = not written_at or log.begins_at <= written_at - RELATED_SECONDS - LOOK_BACK_SECONDS
+        has_beginnings = not written_at or log.begins_at <= look_back_from(written_at - RELATED_SECONDS)
         return has_beginnings and (log.is_shipped or not self._has_estimates(log))
 
     def _find_wanted_time(self, log: ChangeLog) -> int:

@@ -17,12 +17,10 @@ from runbook.revert.changes.releases import Releases, parse_record
 from runbook.revert.changes.values import ReadValue
 from runbook.revert.merge.marks import RUNBOOK_MANAGER
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS, kind_of, namespace_of
-from runbook.snapshots.members.recovery.change_log import LOOK_BACK_SECONDS, PAUSE_SECONDS
+from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS, PERIOD_SECONDS, look_back_from
 from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
 from runbook.snapshots.members.recovery.moment import NAMESPACES
 
-PERIOD_SECONDS = 600
-"""A writer that has not paused during a whole period of the clock begins a new change with each further period."""
 _REPEAT_SECONDS = 3
 """A tool that writes an object again after a longer time has been started again."""
 _TOOLS_OF_MANY = (KUBECTL, HELM, PULUMI)
@@ -44,10 +42,10 @@ def group_changes(events: Iterable[LogEvent], read_value: ReadValue, since: floa
     """
     witness = Witness(read_value)
     grouper = _Grouper(witness, Releases(read_value))
-    is_needed = False
+    needed_from, is_needed = look_back_from(since), False
     for event in events:
         witness.log_began_at = witness.log_began_at or event.time
-        is_needed = is_needed or event.time >= since - LOOK_BACK_SECONDS
+        is_needed = is_needed or event.time >= needed_from
         if event.end or not (event.key.startswith(CONSTANTLY_WRITTEN_KEYS) or event.verb == "expire"):
             grouper.take(event, is_needed=is_needed)
     changes = [change for change in grouper.finish() if change.ended_at >= since]

@@ -9,14 +9,18 @@ from runbook.snapshots.members.recovery.moment import rfc3339
 
 PAUSE_SECONDS = 15
 """A longer pause ends a change. The log's clock is the Leases, of which an API server renews one in ten seconds."""
-LOOK_BACK_SECONDS = 1260
-"""The logs reach back this far before the wanted time, so that they show how each change has begun.
-
-That is two of the periods after which a writer begins a new change, and four pauses. Except for Helm's releases and for
-deleted namespaces and definitions, no earlier write has a bearing on a change.
-"""
+PERIOD_SECONDS = 600
+"""A writer that has not paused during a whole period of the clock begins a new change with each further period."""
 RELATED_SECONDS = 630
 """The changes in this time before a wanted revision are needed too, because they may be related to its change."""
+
+
+def look_back_from(since: float) -> float:
+    """Return the time from which the writes show how each change began that has lasted until ``since``.
+
+    Except for Helm's releases and for deleted namespaces and definitions, no earlier write has a bearing on a change.
+    """
+    return since - since % PERIOD_SECONDS - PERIOD_SECONDS - 4 * PAUSE_SECONDS
 
 
 @dataclass(frozen=True)

@@ -8,8 +8,6 @@ import base64
 import contextlib
 import itertools
 import posixpath
-from collections.abc import Iterable, Sequence
-from typing import Any
 
 from runbook.hosts.upload import SourceError
 from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_KEYS
@@ -25,6 +23,7 @@ _LONG_LIVED_KEYS = r"/registry/(namespaces/|apiextensions\.k8s\.io/|(secrets|con
 """A run of Helm can last for any time, and so can the deletion of a namespace or of a definition."""
 _SETTLING_SECONDS = 60
 """The window begins this much earlier, so that its clock and its revisions are known by the wanted time."""
+_PIECE_BYTES = 16 << 20
 _MAX_ENTRIES = 50_000_000
 """No log of etcd has more, so a larger distance between two indexes is a damaged answer."""
 
@@ -46,7 +45,7 @@ def read_window(disk: HostDisk, since: float, stack: contextlib.ExitStack) -> Lo
     }
     earlier, window = (stack.enter_context(contextlib.closing(Entries())) for _ in range(2))
     try:
-        log = _take_rows(disk.files.run_task("window", *disk.log_paths(), order=order), earlier, window)
+        log = _fetch(disk, order, earlier, window)
     except SourceError, Unreadable, ValueError, TypeError, IndexError:
         return None
     if not log or log.tail is LogTail.CORRUPT or not log.first_index <= disk.applied <= log.last_index:
@@ -57,25 +56,26 @@ def read_window(disk: HostDisk, since: float, stack: contextlib.ExitStack) -> Lo
     return stack.enter_context(contextlib.closing(writes))
 
 
-def _take_rows(rows: Iterable[Sequence[Any]], earlier: Entries, window: Entries) -> Log | None:
-    """Read the host's answer, and return the figures of the window; None if the answer has no window."""
-    reader = None
-    for kind, *row in rows:
+def _fetch(disk: HostDisk, order: object, earlier: Entries, window: Entries) -> Log | None:
+    """Fetch the entries, and return the figures of the window; None if the host has found no window."""
+    files = []
+    for kind, *row in disk.files.run_task("window", *disk.log_paths(), order=order):
         if kind == "earlier":
             _add_after_gap(earlier, int(row[0]), base64.b64decode(row[1]))
-        elif kind == "start":
-            path, offset, head, data = row
-            head, data = base64.b64decode(head), base64.b64decode(data)
-            reader = log_end.begin_reader(posixpath.basename(path), head, int(offset), data, window)
-        elif reader and kind == "file":
-            reader.finish()
-            reader.begin(posixpath.basename(row[0]))
-        elif reader:
-            reader.feed(base64.b64decode(row[0]))
-    if not reader:
-        return None
-    reader.finish()
-    return reader.log()
+        else:
+            files.append(row)
+    reader = None
+    for path, first, end, head in files:
+        name = posixpath.basename(path)
+        pieces = (disk.files.read(path, at, min(at + _PIECE_BYTES, end)) for at in range(first, end, _PIECE_BYTES))
+        if reader:
+            reader.begin(name)
+        elif not (reader := log_end.begin_reader(name, base64.b64decode(head), first, next(pieces, b""), window)):
+            return None
+        for piece in pieces:
+            reader.feed(piece)
+        reader.finish()
+    return reader.log() if reader else None
 
 
 def _add_after_gap(entries: Entries, index: int, data: bytes) -> None:

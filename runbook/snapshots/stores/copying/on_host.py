@@ -383,7 +383,7 @@ class Window:
 
 
 def window(out: Output, order: dict[str, Any], *paths: str) -> Iterator[list[Any]]:
-    """Yield the earlier entries, and then the bytes from the window's start on; nothing if there is no such window."""
+    """Yield the earlier entries, and then where the window is in each file; nothing if there is no such window."""
     found = Window(order)
     for path in paths:
         for offset, record in entry_records(out, path):
@@ -400,15 +400,7 @@ def window(out: Output, order: dict[str, Any], *paths: str) -> Iterator[list[Any
         for path in paths[paths.index(first_path) : paths.index(found.last[1]) + 1]:
             # The records of the last commits follow the last entry.
             end = sum(found.last[2:]) + COMMIT_BYTES if path == found.last[1] else os.fstat(files[path]).st_size
-            at = first_offset - 8 if path == first_path else 0
-            if at:
-                data = os.pread(files[path], min(4 * BLOCK, end - at), at)
-                yield ["start", path, at, os.pread(files[path], 512, 0), data]
-                at += len(data)
-            else:
-                yield ["file", path]
-            for offset in range(at, end, BLOCK):
-                yield ["bytes", os.pread(files[path], min(BLOCK, end - offset), offset)]
+            yield ["file", path, first_offset - 8 if path == first_path else 0, end, os.pread(files[path], 512, 0)]
 
 
 def newest_first(out: Output, path: str, name: bytes = b"key") -> Iterator[tuple[bytes, bytes]]:

@@ -5,7 +5,8 @@ import random
 
 import pytest
 
-from runbook.revert.changes.grouping import PERIOD_SECONDS, group_changes
+from runbook.revert.changes.grouping import group_changes
+from runbook.snapshots.members.recovery.change_log import PERIOD_SECONDS
 from tests.support.made_log import CONTROLLERS, OWNED, THEN, MadeLog, encode_json, encode_protobuf, of_argo, of_release
 
 APPLY, ARGO = "kubectl-client-side-apply", "argocd-controller"
