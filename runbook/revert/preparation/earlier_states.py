@@ -153,11 +153,14 @@ class RevertReader:
             replacements=saved.replacements,
             edited_between=saved.edited_between,
         )
-        notes = [ParcelNote(**note) for note in saved.notes if note["id"] != "kept"]
+        notes = [ParcelNote(**note) for note in saved.notes if note["id"] not in ("kept", note_ids.PARTIAL_COPY)]
         source = notes.pop(0).saw if notes else f"the objects in {copy.path}"
         is_whole = all(map(saved.covers, names))
-        do = "" if is_whole else "check the list, because the copy has only the objects which that command selected"
-        notes = [ParcelNote(note_ids.SOURCE, source, names=[entry.target]), *notes, ParcelNote("kept", saw, do)]
+        of_copy = ParcelNote("kept", saw)
+        if not is_whole:
+            do = "check the list, because the copy has only the objects which that command selected"
+            of_copy = ParcelNote(note_ids.PARTIAL_COPY, saw, do)
+        notes = [ParcelNote(note_ids.SOURCE, source, names=[entry.target]), *notes, of_copy]
         return self._select(states, notes, "" if overwrites else saved.through, is_whole=is_whole)
 
     def _open_states(self) -> tuple[States, list[ParcelNote]]:
