@@ -152,8 +152,8 @@ def cli() -> None:
       10   There are risks, but no fault (only `triage --exit-code`).
       130  The command was interrupted.
 
-    Environment variables: RUNBOOK_STATE_DIR (the directory where runs are stored), RUNBOOK_AGE_IDENTITY (the key file
-    that decrypts snapshots), NO_COLOR and TMPDIR.
+    Environment variables: RUNBOOK_STATE_DIR (the directory where runs are stored), RUNBOOK_PLAN (your team's restore
+    plan), RUNBOOK_AGE_IDENTITY (the key file that decrypts snapshots), NO_COLOR and TMPDIR.
     """  # noqa: D301 # click keeps the lines of a paragraph that begins with a backspace
     _remove_expired_copies()
 
