@@ -4,9 +4,9 @@ import shlex
 
 import pytest
 
-from runbook.operate.view.report.aftercare import _undelete_tasks
 from runbook.revert.preparation.recent_deletions import NamespaceExists
 from runbook.revert.saved.kept_copy import KeptCopy
+from runbook.revert.view.result import list_tasks
 from tests.support.deleted_shop import SHOP, WEB, key, make_object
 
 PASSWORD = make_object("Secret", "db", data={"password": "old"})
@@ -29,7 +29,7 @@ def follow(world, command):
 
 
 def commands(world):
-    return [task["command"] for task in _undelete_tasks(world.past)]
+    return [task["command"] for task in list_tasks(world.past)]
 
 
 def owned_by(owner):
