@@ -27,12 +27,18 @@ from runbook.snapshots.etcd_files.format.object_names import CONSTANTLY_WRITTEN_
 from runbook.snapshots.etcd_files.wal.entries import Entries
 from runbook.snapshots.members.followed.as_copies import backup_of
 from runbook.snapshots.members.followed.restoring import BaseSnapshot, StoredLog
-from runbook.snapshots.members.recovery.change_log import RELATED_SECONDS, ChangeLog, Restore, look_back_from
+from runbook.snapshots.members.recovery.change_log import (
+    PAUSE_SECONDS,
+    RELATED_SECONDS,
+    ChangeLog,
+    Restore,
+    look_back_from,
+)
 from runbook.snapshots.members.recovery.disks import Disk, HostDisk, open_host_disks
 from runbook.snapshots.members.recovery.history import LoggedWrites, read_newest_log, sort_newest_first
 from runbook.snapshots.members.recovery.kept_history import find_old_data
 from runbook.snapshots.members.recovery.keyspace import list_last_revisions
-from runbook.snapshots.members.recovery.log_window import read_window
+from runbook.snapshots.members.recovery.log_window import find_time_of_revision, read_window
 from runbook.snapshots.members.recovery.moment import rfc3339
 from runbook.snapshots.members.recovery.rebuild import open_database, refusing_damage
 from runbook.snapshots.sources import selection
@@ -46,6 +52,8 @@ SSH_WINDOW_SIZE = 1 << 18
 """Bytes in flight. SSH's buffers take several times as much memory."""
 MAX_LOGS = 10
 """Each log costs a download, so no more than these are read."""
+MIN_ENTRIES_FOR_WINDOW = 10_000
+"""A shorter log is read about as fast as the host finds a window in it."""
 _FIRST_REVISION = 2
 """That of the first write to a new etcd."""
 _LEASE_RENEWAL_SECONDS = 10
@@ -76,12 +84,12 @@ class LogSearch:
     def open_logs(self, *, allows_window: bool = False) -> list[ChangeLog]:
         """Return one log for each history that is needed, oldest first. The last one is a member's. Raises Refused.
 
-        With ``allows_window``, only the part of a member's log that ``since`` needs may be fetched.
+        With ``allows_window``, only the part of a member's log that ``since`` or ``revision`` needs may be fetched.
         """
         enter_lab(self.plan)
         try:
             disks = self.stack.enter_context(open_host_disks(self._members, SSH_WINDOW_SIZE))
-            if allows_window and self.since and (window := self._open_window(disks)):
+            if allows_window and self._has_limit and (window := self._open_window(disks)):
                 return [window]
             disk = read_newest_log(disks)
         except OSError as error:
@@ -103,10 +111,14 @@ class LogSearch:
 
     def _open_window(self, disks: Sequence[HostDisk]) -> ChangeLog | None:
         disk = sort_newest_first(disks)[0]
-        if not (writes := read_window(disk, look_back_from(self.since), self.stack)):
+        if disk.applied < MIN_ENTRIES_FOR_WINDOW:
+            return None
+        since = self.since or find_time_of_revision(disk, self.revision) - RELATED_SECONDS - 4 * PAUSE_SECONDS
+        whole_since = look_back_from(since)
+        if whole_since <= 0 or not (writes := read_window(disk, whole_since, self.stack)):
             return None
         self.member = disk.name
-        return ChangeLog(f"the log of {disk.name}", writes, _find_first_time(writes), is_window=True)
+        return ChangeLog(f"the log of {disk.name}", writes, _find_first_time(writes), whole_since=whole_since)
 
     def _add_purged_log(self, current: ChangeLog) -> list[ChangeLog]:
         bases, forks = self._list_stored_logs(find_known_forks(self.plan))

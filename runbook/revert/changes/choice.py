@@ -9,7 +9,13 @@ from runbook.revert.changes.change import Change
 from runbook.revert.changes.grouping import group_changes
 from runbook.revert.changes.related import SYNC_SECONDS, RelatedChange, Relations
 from runbook.revert.changes.values import ReadKeys, ReadValue, open_values
-from runbook.snapshots.members.recovery.change_log import PAUSE_SECONDS, RELATED_SECONDS, ChangeLog
+from runbook.snapshots.members.recovery.change_log import (
+    PAUSE_SECONDS,
+    RELATED_SECONDS,
+    ChangeLog,
+    WindowTooShort,
+    look_back_from,
+)
 from runbook.snapshots.members.recovery.history import DELETION_VERBS
 from runbook.snapshots.members.recovery.moment import rfc3339
 
@@ -33,7 +39,11 @@ class _Window:
 
     def _group(self, time: int) -> None:
         self._since = time - RELATED_SECONDS
+        if self.log.is_window and look_back_from(self._since) < self.log.whole_since:
+            raise WindowTooShort
         grouping = group_changes(self.log.events(), self._read_value, self._since)
+        if self.log.is_window and not all(change.is_exact for change in grouping.changes):
+            raise WindowTooShort
         self.changes = grouping.changes
         self.by_number = {change.number: change for change in self.changes}
         self.relations = Relations(grouping, self._read_value)
@@ -41,7 +51,10 @@ class _Window:
 
 @dataclass(frozen=True)
 class ChosenChanges:
-    """The changes that the user has named, oldest first. Its methods read the log, so they need it to be open."""
+    """The changes that the user has named, oldest first. Its methods read the log, so they need it to be open.
+
+    They raise WindowTooShort if the log is a window that lacks what they need.
+    """
 
     log: ChangeLog
     changes: Sequence[Change]
@@ -68,6 +81,8 @@ class ChosenChanges:
 
     def find_deleter(self, key: bytes) -> Change | None:
         """Return the change that has last deleted a key; None if the key exists again, or if the log has none."""
+        if self.log.is_window:
+            raise WindowTooShort
         deletion = None
         for event in self.log.events():
             if event.key == key and not event.end:
@@ -85,7 +100,7 @@ def choose_changes(
     kept: Collection[int] = (),
     read_keys: ReadKeys = tuple,
 ) -> ChosenChanges:
-    """Return the changes with these numbers. Raises Refused.
+    """Return the changes with these numbers. Raises Refused and WindowTooShort.
 
     ``listing`` is the command that lists the changes. ``kept`` has the numbers of changes that are not in the mistake.
     """

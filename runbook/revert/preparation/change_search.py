@@ -7,7 +7,7 @@ would show more about a deleted object, and would have forgotten how a long chan
 import contextlib
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 
 from runbook.base.background import run_in_thread
 from runbook.base.errors import FinalRefusal, NextStep, Refused, RepeatCommand
@@ -29,7 +29,7 @@ from runbook.revert.preparation.search import find_earlier_state
 from runbook.revert.view.history_changes import describe_author, describe_change
 from runbook.snapshots.etcd_files.format.object_names import is_in_namespace, matches
 from runbook.snapshots.etcd_files.objects.index import label
-from runbook.snapshots.members.recovery.change_log import ChangeLog
+from runbook.snapshots.members.recovery.change_log import ChangeLog, WindowTooShort
 
 type Decide = Callable[[RelatedChange], bool]
 """Asks a person, and returns True if the change is a part of the mistake."""
@@ -79,6 +79,13 @@ class ChangeSearch:
 
     def inspect(self, numbers: Collection[int], kept: Collection[int] = ()) -> InspectedChanges:
         """Return these changes. Their objects are saved, with and without those of the related changes."""
+        try:
+            return self._inspect(numbers, kept)
+        except WindowTooShort:
+            self._logs = self._read_logs(allows_window=False)
+            return self._inspect(numbers, kept)
+
+    def _inspect(self, numbers: Collection[int], kept: Collection[int]) -> InspectedChanges:
         chosen = self._choose(numbers, kept)
         objects = self._find_objects(chosen.log, chosen.changes)
         deleters = dict(_list_deleters(chosen, objects))
@@ -94,8 +101,11 @@ class ChangeSearch:
         """The logs. etcd's data is copied first, so that a compaction does no harm while they are read."""
         with contextlib.suppress(Refused):  # the search for the objects reports it
             self._sources.open_history(MEMBERS_URL, self._entries[0])
+        return self._read_logs(allows_window=True)
+
+    def _read_logs(self, *, allows_window: bool) -> list[ChangeLog]:
         with waiting.showing_activity(self._sources.stream, "reading etcd's log"):
-            return run_in_thread(self._log_search.open_logs).result()
+            return run_in_thread(partial(self._log_search.open_logs, allows_window=allows_window)).result()
 
     def _choose(self, numbers: Collection[int], kept: Collection[int]) -> ChosenChanges:
         logs = self._logs

@@ -1,4 +1,4 @@
-"""`history --since` fetches only a window of the log, and prints what the whole log gives."""
+"""`--since` and `--change` fetch only a window of the log, and get what the whole log gives."""
 
 import contextlib
 import random
@@ -6,8 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from runbook.base.errors import NextStep
 from runbook.operate.forks import earlier_logs
+from runbook.plan.file.load import load
+from runbook.revert.changes.choice import choose_changes
 from runbook.snapshots.etcd_files.format.position import Position
+from runbook.snapshots.members.recovery.change_log import WindowTooShort
 from runbook.snapshots.members.recovery.disks import HostDisk
 from runbook.snapshots.members.recovery.moment import rfc3339
 from tests.support import wal
@@ -82,6 +86,7 @@ class Host:
             return read_newest_log(disks)
 
         monkeypatch.setattr(earlier_logs, "read_newest_log", count_and_read)
+        monkeypatch.setattr(earlier_logs, "MIN_ENTRIES_FOR_WINDOW", 0)
         monkeypatch.setattr(earlier_logs, "enter_lab", lambda _: None)
         monkeypatch.setattr(earlier_logs, "list_stored_bases", lambda _, forks, __: ([], forks))
 
@@ -111,6 +116,16 @@ class Host:
         return done.output
 
 
+def choose_change(stack, number, *, allows_window):
+    search = earlier_logs.LogSearch(load(PLAN).as_restore, 0, stack, revision=number)
+    return choose_changes(search.open_logs(allows_window=allows_window), [number], NextStep("runbook history"))
+
+
+def describe_choice(chosen):
+    related = [(one.change.number, len(one.change.writes), one.reason) for one in chosen.list_related()]
+    return str(chosen.revisions), related
+
+
 class Disks(list):
     def close(self):
         self[0].close()
@@ -129,6 +144,36 @@ def test_the_window_gives_the_same_screen_as_the_whole_log(monkeypatch, tmp_path
     assert host.whole_reads == 0
     assert "helm" in screen
     assert screen == host.list_changes(with_window=False)
+
+
+@pytest.mark.slow
+def test_the_window_gives_the_same_revisions_and_related_changes_as_the_whole_log(monkeypatch, tmp_path):
+    host, log = Host(monkeypatch, tmp_path), BusyLog(6)
+    log.work_until(MINUTES - 10)
+    number = log.write("secrets/pay/a", "kubectl-client-side-apply")
+    log.write("secrets/pay/b", "kubectl-client-side-apply")
+    log.write("secrets/blog/a", "kubectl-client-side-apply")
+    log.work_until(MINUTES)
+    host.store(log)
+    with contextlib.ExitStack() as stack:
+        chosen = choose_change(stack, number, allows_window=True)
+        assert host.whole_reads == 0
+        assert chosen.list_related()
+        assert describe_choice(chosen) == describe_choice(choose_change(stack, number, allows_window=False))
+        with pytest.raises(WindowTooShort):
+            chosen.find_deleter(b"/registry/secrets/pay/deleted-long-ago")
+
+
+@pytest.mark.slow
+def test_waves_that_began_before_the_window_need_the_whole_log(monkeypatch, tmp_path):
+    host, log = Host(monkeypatch, tmp_path), BusyLog(7)
+    for minute in range(40, MINUTES, 5):
+        log.work_until(minute)
+        number = log.write(f"secrets/waves/{minute}", "argocd-controller", **of_argo("waves"))
+    log.work_until(MINUTES)
+    host.store(log)
+    with contextlib.ExitStack() as stack, pytest.raises(WindowTooShort):
+        choose_change(stack, number, allows_window=True).list_related()
 
 
 def begin_upgrade(log):

@@ -19,8 +19,8 @@ from tests.unit.revert.world import answer_on_terminal, use_made_hosts
 
 
 def use_log(monkeypatch, log):
-    def open_logs(search):
-        opened = log.as_change_log()
+    def open_logs(search, *, allows_window):
+        opened = log.as_change_log(whole_since=log.now if allows_window else 0)  # that window is too short
         search.stack.callback(opened.writes.close)
         return [opened]
 

@@ -23,6 +23,10 @@ def look_back_from(since: float) -> float:
     return since - since % PERIOD_SECONDS - PERIOD_SECONDS - 4 * PAUSE_SECONDS
 
 
+class WindowTooShort(Exception):
+    """The answer depends on writes from before a log's window, so the whole log must be read."""
+
+
 @dataclass(frozen=True)
 class Restore:
     """The restore or rollback with which a log begins. ``fork`` is None if it is not on record."""
@@ -54,8 +58,13 @@ class ChangeLog:
     is_present: bool = True
     """Whether the writes belong to the data that etcd serves now."""
     joined: tuple[ChangeLog, ...] = ()
-    is_window: bool = False
-    """Whether most writes from before the look-back were left out. The revisions of the others are not exact."""
+    whole_since: float = 0
+    """If this is set, most earlier writes were left out, and the revisions of the others are not exact."""
+
+    @property
+    def is_window(self) -> bool:
+        """Whether only the recent part of the log was fetched."""
+        return bool(self.whole_since)
 
     @property
     def parts(self) -> tuple[ChangeLog, ...]:

@@ -28,6 +28,16 @@ _MAX_ENTRIES = 50_000_000
 """No log of etcd has more, so a larger distance between two indexes is a damaged answer."""
 
 
+def find_time_of_revision(disk: HostDisk, revision: int) -> int:
+    """Return about when a revision was written, at most some seconds too late; 0 if the host cannot tell."""
+    order = {"revision": revision, "clocks": control_plane_leases(disk.position.member_names).pattern.decode()}
+    with contextlib.suppress(SourceError, Unreadable, ValueError, TypeError):
+        if not disk.is_host_silent:
+            ((time,),) = disk.files.run_task("time_of_revision", *disk.log_paths(), order=order)
+            return int(time)
+    return 0
+
+
 def read_window(disk: HostDisk, since: float, stack: contextlib.ExitStack) -> LoggedWrites | None:
     """Return all writes from the time ``since`` on, and some earlier ones, whose revisions are not exact.
 

@@ -283,9 +283,19 @@ def excerpt(out: Output, order: dict[str, Any], *paths: str) -> Iterator[list[An
     yield from (["revision", write, revision] for write, revision in collected.revisions.items() if revision)
 
 
-def renewal_time(value: bytes) -> int:
-    """Return when a Lease was renewed, in seconds since 1970; 0 if its value does not show that."""
+def recognise_write(record: bytes) -> tuple[int, bytes, int] | None:
+    """Return index, key and compared revision of one of Kubernetes' writes. Parsing would take ten times as long."""
+    match = GUARDED_WRITE.match(record)
+    if not match:
+        return None
+    end = match.end() + varint(match[2], 0)[0]
+    return varint(match[1], 0)[0], record[match.end() : end], varint(record, end + 1)[0] if record[end] == 0x30 else 0
+
+
+def renewal_time(record: bytes) -> int:
+    """Return when an entry has renewed a Lease, in seconds since 1970; 0 if its value does not show that."""
     with contextlib.suppress(LookupError, TypeError, ValueError):
+        value = Request(record).writes[0][1][2]
         if not value.startswith(b"k8s\0"):
             return calendar.timegm(time.strptime(json.loads(value)["spec"]["renewTime"][:19], "%Y-%m-%dT%H:%M:%S"))
         message: Any = value[4:]
@@ -293,6 +303,18 @@ def renewal_time(value: bytes) -> int:
             message = dict(fields(message))[number]
         return int(message)
     return 0
+
+
+def time_of_revision(out: Output, order: dict[str, Any], *paths: str) -> list[list[int]]:
+    """Return the time of the last renewal before the first one that shows that a revision has been written."""
+    clocks, renewal = re.compile(order["clocks"].encode()), b""
+    for record in (record for path in paths for _, record in entry_records(out, path)):
+        write = recognise_write(record)
+        if write and clocks.fullmatch(write[1]):
+            if write[2] >= order["revision"]:
+                break
+            renewal = record
+    return [[renewal_time(renewal)]]
 
 
 class Window:
@@ -319,11 +341,9 @@ class Window:
         """The writes since ``start``, until the next renewal shows whether they are in the window."""
 
     def take(self, path: str, offset: int, record: bytes) -> None:
-        """Take the next entry. Kubernetes' writes are only recognised, because parsing takes ten times as long."""
-        match = GUARDED_WRITE.match(record)
-        if match:
-            index, end = varint(match[1], 0)[0], match.end() + varint(match[2], 0)[0]
-            key, compared = record[match.end() : end], varint(record, end + 1)[0] if record[end] == 0x30 else 0
+        """Take the next entry."""
+        if write := recognise_write(record):
+            index, key, compared = write
             self._take_write(key, compared, (index, path, offset, len(record)), record)
         else:
             request = Request(record)
@@ -348,8 +368,7 @@ class Window:
         if not key.startswith(self.restless):
             self._note_write(key, compared, place)
         elif not self.has_begun and self.clocks.fullmatch(key):
-            puts = (write for kind, write in Request(record).writes if write.get(1) == key)
-            self._take_renewal(renewal_time(next(puts, {}).get(2, b"")), place)
+            self._take_renewal(renewal_time(record), place)
 
     def _note_write(self, key: bytes, compared: int, place: Place) -> None:
         if self.has_begun:
@@ -388,7 +407,9 @@ def window(out: Output, order: dict[str, Any], *paths: str) -> Iterator[list[Any
     for path in paths:
         for offset, record in entry_records(out, path):
             found.take(path, offset, record)
-    if not (found.start and found.has_begun and found.is_usual):
+            if not found.is_usual or (found.has_begun and not found.start):
+                return
+    if not (found.start and found.has_begun):
         return
     first_index, first_path, first_offset, _ = found.start
     with contextlib.ExitStack() as stack:
@@ -536,6 +557,7 @@ TASKS: dict[str, Any] = {
     "values": values,
     "position": position,
     "excerpt": excerpt,
+    "time_of_revision": time_of_revision,
     "window": window,
     "newest": newest,
     "outline": outline,
