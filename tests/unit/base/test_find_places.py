@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from runbook.base import shell
+from tests.support import local_copies
 
 SCRIPT = shell.load(shell.__file__, "find_places") + 'find_places "$@"'
 
@@ -39,3 +40,18 @@ def test_a_place_that_hangs_is_named_and_the_others_are_found(root):
     stat.chmod(0o755)
     found = find_places(root, "/home/*/my-*", "/home/*/etcd*", path=f"{stat.parent}:{os.environ['PATH']}")
     assert found == ["/home/*/etcd", "/home/b ob/my-etcd", "slow /home/alice"]
+
+
+@pytest.mark.slow
+def test_the_search_for_copies_never_looks_at_a_place_that_hangs(root, monkeypatch):
+    (root / "home/bob/etcd/member/snap").mkdir(parents=True)
+    (root / "home/bob/etcd/member/snap/db").touch()
+    for name, action in (("stat", "exec sleep 60"), ("find", f"touch {root}/touched")):
+        program = root / "opt" / name
+        program.write_text(f'#!/bin/sh\ncase "$*" in */alice*) {action} ;; esac\nexec {shutil.which(name)} "$@"\n')
+        program.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{root}/opt:{os.environ['PATH']}")
+    listing = local_copies.listing("set_aside", root)
+    assert listing.slow_places == ["/home/alice"]
+    assert [hit.path for hit in listing.hits_of_kind("data")] == ["/home/bob/etcd/member"]
+    assert not (root / "touched").exists()

@@ -81,9 +81,16 @@ fairly_limited() {
     END { for (folder in more) if (named++ < 100) print "more", more[folder], folder }'
 }
 
+# Copies lines, with the marks of writers.sh. That looks at each path, so it must not get those that hang.
+mark_copies() {
+  unmarked=$(must cat)
+  printf '%s\n' "$unmarked" | must sed -n '/^slow /p'
+  printf '%s\n' "$unmarked" | must sed '/^slow /d' | mark_exposed "$data" "$etcd_user"
+}
+
 backups() {
   backup_places=$(matching "$data$line_feed$for_backups")
-  found=$(files | fairly_limited) && printf '%s\n' "$found" | mark_exposed "$data" "$etcd_user" || return
+  found=$(files | fairly_limited) && printf '%s\n' "$found" | mark_copies || return
   set --
   while IFS= read -r place; do
     case $line_feed$backup_places$line_feed in *"${line_feed}slow $place$line_feed"*) continue ;; esac
@@ -131,7 +138,7 @@ set_aside() {
         done ;;
       *) printf '%s\n' "$line" ;;
     esac
-  done | mark_exposed "$data" "$etcd_user" | must awk -F '\t' '
+  done | mark_copies | must awk -F '\t' '
     $NF !~ /^data / { print; next }
     { sub(/\/[^\/]*\/[^\/]*$/, ""); if (!seen[$NF]++) order[++count] = $NF }
     NF > 1 { marked[$NF] = $0 }
