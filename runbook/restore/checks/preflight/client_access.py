@@ -34,7 +34,9 @@ TRY_CERTIFICATES_SCRIPT = shell("try_certificates", "clients.TRY")
 VERDICTS = ("accepted", "refused", "denied", "unusable", "silent")
 NO_ROOT = "authentication is enabled, and the certificate's common name is not a user with the role root"
 SERVER_ONLY = "the certificate is only for servers: its extended key usage lacks clientAuth"
-_TLS_ALERT = re.compile(r"alert ([a-z ]+)|verify error:(?:num=\d+:)?([^:]+)|(mismatch|(?:nable to|ould not) [a-z ]+)")
+_TLS_ALERT = re.compile(
+    r"alert ([a-z ]+)|verify error:(?:num=\d+:)?([^:]+)|(mismatch|(?:[Uu]nable to|[Cc]ould not)(?: (?!from )[a-z]+)+)"
+)
 _REFUSED = re.compile(r"x509: [^\"\\]{1,120}|tls: [^\"\\]{1,120}")
 _SERVER_ERROR = re.compile(
     r"etcdserver:|x509:|tls:|transport:|deadline ?exceeded|timed out|timeout|refused|reset|EOF|unavailable|no route"

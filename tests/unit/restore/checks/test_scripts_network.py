@@ -180,6 +180,7 @@ def test_the_owner_script_prints_the_owner_mode_and_selinux_label_of_the_data_di
             "unusable",
             "mismatch",
         ),
+        ("unusable /a.crt Could not open file or uri from /a.key", "unusable", "Could not open file or uri"),
     ],
 )
 def test_the_verdict_of_a_tls_handshake_with_etcd_is_parsed(line: str, verdict: str, why: str) -> None:
