@@ -19,6 +19,7 @@ _WITHOUT_OBJECTS = (*EFFECTS_WITHOUT_ETCD, "admin-forbidden", "node-missing")
 EFFECTS_OF_DELETED_RANGE = (
     *("admin-forbidden", "request-fails", "admission-fails", "webhook-fails", "leases-stale", "kubelet-unreachable"),
     *("node-missing", "node-not-ready", "nodes-not-ready", "workers-not-ready", "network-plugin-not-ready"),
+    "probe-fails",
 )
 """What fails without the roles, Nodes, pods and settings of a cluster, although all services run."""
 BACKUP_OLD = Cause(
