@@ -46,6 +46,7 @@ class LateStarts(ExaminingCheck[Sequence[Json] | ParseError], id="LateStarts"):
             return []
         values = RevertedValues((update.replaced, update.request) for update in updates.read_updates(packed))
         handled = {str(item.id) for item in parcel.read_changed_items(packed) if item.replaces_pods}
+        handled.update(str(item.id) for item in parcel.read_removed_items(packed))
         handled.update(
             name for note in parcel.read_notes(packed) if note.id == note_ids.STALE_PODS for name in note.names
         )
