@@ -15,7 +15,8 @@ from tests.support.repair_journals import history_at
 @pytest.mark.parametrize("missing", [[], ["pod/shop/a"]])
 def test_an_undelete_is_verified_only_with_all_its_objects(missing):
     *before, done, ended = history_at("undelete: ns/shop", "VerifyUndelete", "complete", "DONE").lines
-    found = finding_line(Finding("UndeletedWork", "", Severity.WARNS, "pod/shop/a", data={"not_back": missing}))
+    severity = Severity.WARNS if missing else Severity.OK
+    found = finding_line(Finding("UndeletedWork", "", severity, "pod/shop/a", data={"not_back": missing}))
     history = replay([*before, found | {"step": "VerifyUndelete"}, done, ended])
     assert ("verified" in explanation.describe_meaning(history)) == (not missing)
     assert ("pod/shop/a" in "".join(aftercare.format_loss(history, None))) == bool(missing)
