@@ -98,9 +98,7 @@ class Evidence(NamedTuple):
 
     def _manages_apply_set_label(self) -> bool:
         """An ApplySet can have any field manager, and `kubectl scale` can have the same name."""
-        labels = {("f:metadata", "f:labels", f"f:{label}") for label in _APPLY_SET_LABELS}
-        own = (one for one in self.metadata.managers if one.name == self.manager and one.time == self.time)
-        return any(labels & manager.list_fields() for manager in own)
+        return any((one.name, one.time) == (self.manager, self.time) for one in _list_appliers(self.metadata))
 
 
 class Witness:
@@ -146,7 +144,7 @@ class Witness:
         is_status_update = writer.subresource == "status" and previous.content == metadata.content
         if is_status_update or _is_by_kubernetes(event, writer) or self._leaves_content(event):
             origin = Origin.CONSEQUENCE
-        elif find_tool(writer.name):
+        elif find_tool(writer.name) or writer in _list_appliers(metadata):
             origin = Origin.CHANGE
         elif kind in _KINDS_OF_CONTROLLERS:
             origin = Origin.CONSEQUENCE
@@ -250,7 +248,16 @@ def _list_names(content: object) -> set[tuple[str, ...]]:
 
 
 def _list_tools(metadata: Metadata) -> set[str]:
-    return {tool for manager in metadata.managers if (tool := find_tool(manager.name))}
+    tools = {tool for manager in metadata.managers if (tool := find_tool(manager.name))}
+    return tools | {APPLY_SET} if _list_appliers(metadata) else tools
+
+
+def _list_appliers(metadata: Metadata) -> list[FieldManager]:
+    """Return the managers of an ApplySet's label. An owner's controller may only have copied the label."""
+    if metadata.owners or not any(label in metadata.marks for label in _APPLY_SET_LABELS):
+        return []
+    labels = {("f:metadata", "f:labels", f"f:{label}") for label in _APPLY_SET_LABELS}
+    return [manager for manager in metadata.managers if labels & manager.list_fields()]
 
 
 def _is_custom(kind: str) -> bool:

@@ -26,6 +26,8 @@ _REPEAT_SECONDS = 3
 _TOOLS_OF_MANY = (KUBECTL, HELM, PULUMI)
 """Every team has these under the same name, so only the namespace tells their changes apart."""
 _APPLY_SET_MANAGER = "kubectl-applyset"
+_ANY_PROGRAM = ""
+"""Stands for the tool of a program that marks no application. Its field manager then stands for the application."""
 
 
 class Grouping(NamedTuple):
@@ -131,6 +133,8 @@ class _Grouper:
         self._streaks = _Streaks()
         self._terminating: dict[bytes, Change] = {}
         self._unsigned: list[_Unsigned] = []
+        self._custom_writes: list[tuple[LogEvent, str]] = []
+        """The writes of custom resources that no known tool has made, each with its field manager."""
         self._application_writes: dict[Application, list[_ApplicationWrite]] = defaultdict(list)
         self._last_entry = 0
         self._same_revision: dict[int, list[LogEvent]] = defaultdict(list)
@@ -157,6 +161,9 @@ class _Grouper:
             else:
                 writer = _Writer(manager, namespace=find_namespace(event.key), deletes=is_deletion)
                 self._streaks.add(writer, event, manager).applications.update(applications)
+        for event, manager in self._custom_writes:  # a pipeline with its own manager also writes custom resources
+            if not self._join_sync(event, [(_ANY_PROGRAM, manager)]):
+                self.operator_writes.append(event)
         changes = [*wholesale, *self._releases.changes, *self._streaks.changes]
         for change in changes:
             change.writes += [other for write in change.writes for other in self._same_revision.get(write.entry, ())]
@@ -196,7 +203,7 @@ class _Grouper:
         if self._releases.add_object(event, evidence):
             return True
         if evidence.origin is Origin.OPERATOR:
-            self.operator_writes.append(event)
+            self._custom_writes.append((event, evidence.manager))
             return False
         is_hook = find_tool(evidence.manager) == HELM and not evidence.application
         if is_hook or evidence.manager in ("", SCALER):
@@ -219,10 +226,11 @@ class _Grouper:
             change.manager = evidence.manager
         if application:
             change.applications.add(application)
-            self._application_writes[application].append(_ApplicationWrite(event.entry, event.time, change))
+        source = application or (_ANY_PROGRAM, evidence.manager)
+        self._application_writes[source].append(_ApplicationWrite(event.entry, event.time, change))
 
     def _join_sync(self, event: LogEvent, applications: Iterable[Application]) -> Change | None:
-        """Add a deletion to the change that has written the object's application at that time, and return that change.
+        """Add a write to the change that has written the object's application at that time, and return that change.
 
         Argo CD prunes before it applies, so that change may begin later.
         """

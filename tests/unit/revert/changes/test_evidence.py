@@ -142,9 +142,10 @@ def test_an_apply_set_is_one_change_without_somebodys_scaling(log, pipeline):
         return log.put(name, entry, *others, labels={label: "applyset-1"}, spec=log.revision)
 
     apply(RATES, pipeline, part_of)
+    apply(BOOK, pipeline, part_of)
     log.wait(100)
     own = [apply("secrets/shop/set", "kubectl-applyset", parent), apply("deployments/shop/web", pipeline, part_of)]
-    own.append(log.delete(RATES))
+    own += [apply("a.io/books/shop/new", pipeline, part_of), log.delete(RATES), log.delete(BOOK)]
     scaler = log.manager("kubectl", {"f:spec": {"f:replicas": {}}}, "scale") | {"time": None}
     scaled = apply("deployments/shop/web", pipeline, part_of, scaler)
     assert list_changes(log, since=log.now) == [(pipeline, own), ("kubectl", [scaled])]
@@ -166,3 +167,11 @@ def test_which_writes_of_a_deployed_custom_resource_are_changes(log, subresource
     managers = [log.manager("other", subresource=subresource), *([] if has_taken_size else [tool])]
     written = log.put(BOOK, *managers, spec=spec, status={"phase": "Pending"})
     assert list_changes(log, since=log.now) == ([("other", [written])] if is_change else [])
+
+
+def test_a_programs_custom_resources_join_its_other_writes(log):
+    own = [log.write(BOOK, "search-ci"), log.write(PRICES, "search-ci")]
+    log.write("a.io/books/shop/record", "some-operator")
+    log.wait(100)
+    log.write(BOOK, "search-ci")
+    assert list_changes(log) == [("search-ci", own)]
