@@ -28,6 +28,10 @@ class Mistake:
     helm_version: int = 4
     is_recorded: bool = False
 
+    @property
+    def spans_namespaces(self) -> bool:
+        return isinstance(self.application, Search) and self.application.has_edge
+
 
 def _name_manager(options: tuple[str, ...]) -> str:
     if PIPELINE[-1] in options:

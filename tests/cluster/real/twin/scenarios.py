@@ -166,7 +166,7 @@ def read_settled_pods(observers: list[Observer]) -> list[State]:
 def test_twin(responder: RealDriver, api: QuickApi, outcomes: list[Outcome], case: int) -> None:
     chance = seeds.random_for(f"twin {case}")
     mistake = KINDS[case](chance)
-    shift = draw_shift(chance, mistake.manager)
+    shift = draw_shift(chance, mistake.manager, may_share_tool=mistake.spans_namespaces)
     print(f"RUNBOOK_SEED={seeds.SEED}: {mistake.title}")
     with open_teams(responder, mistake) as (team, twin):
         since = datetime.now(UTC)
