@@ -34,14 +34,15 @@ class _RemovalStep(steps.ObjectStep, base=True):
 
     def done(self, target: Target) -> Probe:
         def objection(cluster_state: ClusterObjects) -> str:
+            if undecided := list_briefly(item.id for item in removals.select_undecided(cluster_state)):
+                return f"these objects still exist: {undecided}"
             names = list_briefly(item.id for item in removals.select_pending(cluster_state))
             reasons = path_in_run_dir(target, f"{self.purpose}.work.refusals")
             return names and f"the API server refuses to delete {names}; its reasons are in {reasons} on this host"
 
         if cluster_objects.is_partial(target.plan):
             return self.probe_marker(target)
-        is_deleted = steps.probe_objects(target, self.purpose, "no object is left to delete", objection)
-        return self.probe_marker(target) & is_deleted
+        return steps.probe_objects(target, self.purpose, "no object is left to delete", objection)
 
     def may_undo(self, target: Target) -> Probe:
         return steps.probe_parcel(target)
@@ -88,8 +89,8 @@ class DeleteNewGates(_RemovalStep, id="DeleteNewGates"):
 
     def do(self, target: Target) -> Sequence[Action]:
         # Admission works from a cache, which the API server fills in the background.
-        wait = [Command(("sleep", "2"))] if self.has_work(target.plan) else []
-        return [*self._delete(target, self.purpose, gates=True), *wait, self.create_marker(target)]
+        wait = Command(("sleep", "2"))
+        return [*self._delete(target, self.purpose, gates=True), wait, self.create_marker(target)]
 
 
 class DeleteNewObjects(_RemovalStep, id="DeleteNewObjects"):

@@ -3,13 +3,14 @@
 import hashlib
 import json
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 from runbook import __version__
 from runbook.operate.outline import CheckOutline, HostOutline, RunOutline, StepOutline, outline_run
 from runbook.operate.view.preview.previewed_run import PreviewedRun
 from runbook.plan.check import CheckStep
-from runbook.plan.plan import Plan, RestorePlan
+from runbook.plan.plan import Plan, RepairPlan, RestorePlan
 from runbook.plan.plan_digest import plan_digest
 from runbook.plan.portable_plan import make_portable
 from runbook.plan.procedure import Procedure
@@ -64,6 +65,8 @@ def steps_digest(plan: Plan, procedure: Procedure) -> str:
 
     It is the same on every responder's machine, so it leaves out the paths of files there.
     """
+    if isinstance(plan, RepairPlan):  # only the command that starts a revert reads its objects
+        plan = replace(plan, deleted_objects=b"")
     outline = outline_run(plan, RunInputs(), procedure)
     plain = _plain_steps(outline)
     for step in plain["steps"]:

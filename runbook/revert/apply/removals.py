@@ -5,7 +5,7 @@ repeats those that are gone. So after a kill at any point, a rollback knows whic
 """
 
 import copy
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.revert.apply import new_objects, updates, work
@@ -68,13 +68,12 @@ def format_first_work(view: ClusterObjects, *, gates: bool) -> str:
     passed_over = (item.id for item in view.items if is_gate(item.id.kind) != gates and view.find_lasting(item.id))
     staying = find_reasons_to_stay(view, passed_over)
     cleared = [item for item in items if item.id not in staying and find_original(view, item)]
-    reasons = {item.uid: staying[item.id].name for item in items if item.id in staying}
-    return _format_work(replace(view, items=items, staying=reasons), cleared)
+    return _format_work(replace(view, items=items, staying={}), staying, cleared)
 
 
 def format_next_work(view: ClusterObjects) -> str:
     """Return the list for another try. Any write makes a request stale, also one to the status."""
-    return _format_work(view, list(select_pending(view)))
+    return _format_work(view, find_reasons_to_stay(view), list(select_pending(view)))
 
 
 def select_pending(view: ClusterObjects) -> Iterator[ParcelItem]:
@@ -85,14 +84,21 @@ def select_pending(view: ClusterObjects) -> Iterator[ParcelItem]:
             yield item
 
 
+def select_undecided(view: ClusterObjects) -> Iterator[ParcelItem]:
+    """Yield the objects that exist, and that the step has neither begun to delete nor decided to keep."""
+    decided = {*view.removing, *view.staying}
+    return (item for item in view.items if item.uid not in decided and find_original(view, item))
+
+
 def select_removed(view: ClusterObjects) -> Iterator[ParcelItem]:
     """Yield the objects that this run has deleted."""
     return (item for item in view.items if item.uid in view.removing and not find_original(view, item))
 
 
-def _format_work(view: ClusterObjects, pending: list[ParcelItem]) -> str:
+def _format_work(view: ClusterObjects, staying: Mapping[ObjectId, Stay], pending: Sequence[ParcelItem]) -> str:
+    reasons = {item.uid: staying[item.id].name for item in view.items if item.id in staying} | view.staying
     records = [f"removing\t{item.uid}\n" for item in (*select_removed(view), *pending)]
-    records += [f"staying\t{item.uid}\t{view.staying[item.uid]}\n" for item in view.items if item.uid in view.staying]
+    records += [f"staying\t{item.uid}\t{reasons[item.uid]}\n" for item in view.items if item.uid in reasons]
     requests = (work.deletion(view, view.live[item.id], exact_version=True).line for item in pending)
     return "".join((*records, *requests))
 

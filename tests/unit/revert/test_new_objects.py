@@ -3,10 +3,12 @@
 import copy
 import gzip
 import json
+from dataclasses import replace
 
 import pytest
 
 from runbook.base.errors import Refused
+from runbook.operate.planning.digest import steps_digest
 from runbook.plan import note_ids
 from runbook.plan.finding import TASK, Severity
 from runbook.plan.step import Result, RunInputs
@@ -317,6 +319,20 @@ def test_work_after_the_question_keeps_an_object_and_makes_a_task(packed, settin
     (task,) = list_tasks(findings)
     assert reason.value[0] in task
     assert not any(finding.is_blocking for finding in findings)
+
+
+def test_an_edit_between_two_tries_is_a_decision_to_keep_the_object(packed, settings):
+    assert list(removals.select_undecided(see(packed, settings)))
+    edited = edit(settings, data={"v": "2"})
+    work = removals.format_next_work(see(packed, edited, records=decide(packed, settings)))
+    assert not list_requests(work)
+    assert not list(removals.select_undecided(see(packed, edited, records=work)))
+    assert not removals.list_not_back(see(packed, records=work)), "whoever deletes it later, it was not the run"
+
+
+def test_a_later_command_finds_the_steps_of_the_preview(packed):
+    procedure = sequence.build_procedure(PLAN.repair)
+    assert steps_digest(replace(PLAN, deleted_objects=packed), procedure) == steps_digest(PLAN, procedure)
 
 
 def test_a_partial_revert_with_an_unfinished_part_deletes_only_gates(shop, settings):
