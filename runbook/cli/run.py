@@ -109,8 +109,7 @@ def run_plan(
     """
     with later_refusal.noting_refusal(plan):
         loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
-        if objects and isinstance(loaded_plan, RepairPlan):
-            loaded_plan = replace(loaded_plan, deleted_objects=objects)
+        if objects:
             loaded_plan = naming_timeout_option(loaded_plan, COMMAND_TIMEOUT_OPTION_OR_KEY)
         for warning in warnings:
             click.echo(visible("\n".join(Screen.current().wrap(str(warning)))), err=True)
@@ -120,6 +119,8 @@ def run_plan(
         if approve is not None:
             prepared = approval.require_approved_steps(prepared, approve)
         prepared = replace(prepared, step_options=options)
+        if objects and isinstance(prepared.plan, RepairPlan):
+            prepared = replace(prepared, completed_plan=replace(prepared.plan, deleted_objects=objects))
         consent = None if yes or approve is not None else _build_question(loaded_plan, prepared)
         outcome = start_run(prepared, lambda: listener_for(output), consent, yes=yes)
     if isinstance(outcome, NoRunNeeded):

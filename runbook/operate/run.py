@@ -101,7 +101,7 @@ def _start_revert(
 ) -> Finished | NoRunNeeded:
     """Create the run of a revert or an undelete, and carry it out. The checks may find that nothing is left to do."""
     extension = extension_of(prepared.plan)
-    plan = extension.complete_plan(prepared.plan)
+    plan = prepared.completed_plan or extension.complete_plan(prepared.plan)
     prepared, previewed_digest = _prepare_entries(prepared, plan)
     findings = _require_passing_checks(prepared, plan)
     if result := extension.end_without_run(plan, findings):

@@ -64,8 +64,6 @@ class Reverts(RepairExtension):
 
     @override
     def complete_plan(self, plan: Plan, *, is_dry_run: bool = False) -> Plan:
-        if plan.deleted_objects:
-            return plan  # the command that has written the plan has found them already
         return deleted_objects.capture_deleted_objects(plan, sys.stderr, save_copies=not is_dry_run)
 
     @override

@@ -42,6 +42,8 @@ class PreparedRun:
     approved_digest: str = ""
     """The digest of ``--approve``, once its steps have been compared; see :mod:`runbook.operate.planning.approval`."""
     step_options: StepOptions = NO_OPTIONS
+    completed_plan: Plan | None = None
+    """The plan with the objects that its command has already found. The digests are those of the plan without them."""
 
     @property
     def procedure(self) -> Procedure:

@@ -10,6 +10,7 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.operate.forks.replaced_data import ReplacedData, ReplacedDataListing
+from runbook.operate.planning.prepare import prepare_run
 from runbook.plan.file import load as planfile
 from runbook.plan.time_limit import describe_limit
 from runbook.plan.timeouts import scale_limit
@@ -275,3 +276,16 @@ def test_the_environment_names_the_plan_if_no_host_is_given(team_plan, monkeypat
     assert json.loads(done.stdout.splitlines()[-1])["reference"] == "no-terminal"
     assert str(team_plan) in done.stderr
     assert str(team_plan) not in undelete("ns/shop")[0].stderr
+
+
+def test_the_run_has_the_digest_of_its_plan_file(tmp_path, monkeypatch):
+    digests = []
+
+    def start(prepared, *_):
+        digests.append(prepared.digest)
+        raise Refused("no run is needed here", reference="host-unreachable")
+
+    monkeypatch.setattr("runbook.operate.run._create_and_run", start)
+    undelete("ns/shop", "--yes")
+    (file,) = tmp_path.glob("plans/*")
+    assert digests == [prepare_run(planfile.load(file, repairs=True)).digest]
