@@ -43,7 +43,7 @@ class VerifyBeforeDeletion(CheckStep, id="VerifyBeforeDeletion"):
 
     short_title = "Verify before deleting"
     phase = Phase.VERIFY
-    state_when_done = "the reverted objects were verified"
+    state_when_done = "the last of the objects that the change has created are not deleted yet"
 
     @property
     def checks(self) -> CheckList:

@@ -161,7 +161,7 @@ def test_a_conflict_keeps_all_but_the_gates_until_it_is_resolved(shop: Shop) -> 
     plan = shop.plan(make_settings("prices", "bad"), make_settings("extra", "new"), DENY_ALL)
     shop.team("patch", "configmap/prices", "-p", json.dumps({"data": {"value": "third"}}))
 
-    run(shop.responder, "run", plan, "--yes", code=7)
+    assert "is not finished" in run(shop.responder, "run", plan, "--yes", code=7)
     assert set(shop.read_state()) == {"configmap/prices", "configmap/extra", "deployment/web"}
     assert "configmap/extra" in shop.list_tasks()
 

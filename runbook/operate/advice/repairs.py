@@ -41,7 +41,11 @@ def needs_no_finish(history: RunHistory) -> bool:
 
 
 def _repair_steps(history: RunHistory) -> list[Step]:
-    return [step for step in procedure_of_run(history.header).steps if step.phase is Phase.REPAIR]
+    """Return the steps that change the cluster. A revert deletes new objects between two verifications."""
+    steps = procedure_of_run(history.header).steps
+    return [
+        step for step in steps if step.phase is Phase.REPAIR or (step.phase, step.on) == (Phase.VERIFY, Scope.NAMED)
+    ]
 
 
 def _has_acted(history: RunHistory, step: Step) -> bool:
