@@ -173,7 +173,8 @@ def test_a_conflict_keeps_all_but_the_gates_until_it_is_resolved(shop: Shop) -> 
 
 def test_work_after_the_question_keeps_an_object_but_a_new_status_does_not(shop: Shop) -> None:
     names = ("edited", "used", "owner")
-    plan = shop.plan(*(make_settings(name, "new") for name in names), make_reader("busy", "prices"))
+    new = [*(make_settings(name, "new") for name in names), make_reader("busy", "prices")]
+    plan = shop.plan(make_settings("prices", "bad"), *new)
 
     def meddle() -> None:
         shop.team("patch", "configmap/edited", "-p", json.dumps({"data": {"value": "by hand"}}))
@@ -193,7 +194,7 @@ def test_a_definition_takes_effect_before_its_resources_get_their_fields_back(sh
     group = f"{shop.team.name}.example.com"
 
     def define(**properties: object) -> dict:
-        spec = {"type": "object", "properties": properties}
+        spec = {"type": "object", "properties": {"title": {"type": "string"}, **properties}}
         schema = {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}
         versions = [{"name": "v1", "served": True, "storage": True, "schema": schema}]
         names = {"plural": "books", "kind": "Book"}
@@ -202,14 +203,14 @@ def test_a_definition_takes_effect_before_its_resources_get_their_fields_back(sh
 
     shop.sync(define(pages={"type": "integer"}))
     shop.team("wait", "--for=condition=Established", f"crd/books.{group}", "--timeout=60s")
-    shop.sync(make(f"{group}/v1", "Book", "atlas", spec={"pages": 100}))
-    plan = shop.plan(make(f"{group}/v1", "Book", "atlas", spec={}), define())
+    shop.sync(make(f"{group}/v1", "Book", "atlas", spec={"title": "A", "pages": 100}))
+    plan = shop.plan(make(f"{group}/v1", "Book", "atlas", spec={"title": "A"}), define())
 
     def make_stale() -> None:
         shop.team("annotate", f"crd/books.{group}", "written=after the question")
 
     shop.responder.during(("run", plan, "--yes"), lambda line: line.get("step") == "LockHosts", make_stale)
-    assert shop.team.get(f"books.{group}/atlas")["spec"] == {"pages": 100}
+    assert shop.team.get(f"books.{group}/atlas")["spec"] == {"title": "A", "pages": 100}
 
 
 def plan_mistake_for_kills(shop: Shop) -> Path:
