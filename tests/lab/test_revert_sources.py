@@ -5,6 +5,7 @@ come back.
 """
 
 import json
+import shlex
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
@@ -12,6 +13,7 @@ import pytest
 import yaml
 
 from tests.support.driver.lab import LabDriver
+from tests.support.following_advice import reference_of
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.gate("labs", most=2)]
 COMMANDS = ("undelete", "to", "change")
@@ -43,7 +45,7 @@ class Source:
 class SavedCopy(Source):
     def forget_history(self, commands):
         for words in commands.values():
-            self.you.runbook(*words, code=2)  # there is no terminal
+            self.you.runbook(*words, code=None)  # there is no terminal, so it only saves the objects
         self.compact()
 
 
@@ -123,6 +125,15 @@ class Note:
         return json.loads(stored)["data"]["text"] if stored.strip() else ""
 
 
+def type_and_keep_related(you, words):
+    """The set-up of a new lab is only seconds before the mistake, so a revert may ask about it."""
+    done = you.runbook(*words, "--yes", code=None)
+    if reference_of(done) == "related-changes":
+        _, *keeping = shlex.split(done.next[-1].command)
+        done = you.runbook(*keeping, "--yes", code=None)
+    assert done.returncode == 0, done.stderr
+
+
 def read_last_source(you):
     newest = max((you.home / "state" / "plans").iterdir(), key=lambda file: file.stat().st_mtime)
     return yaml.safe_load(newest.read_text())["spec"]["repair"][0].get("from", "")
@@ -151,6 +162,7 @@ def test_each_command_gets_the_last_right_version(fresh_lab, tmp_path, kind):
     source.forget_history(commands)
 
     for name, words in commands.items():
-        you.runbook(*words, "--yes")
+        assert notes[name].read() != "right", name
+        type_and_keep_related(you, words)
         assert notes[name].read() == "right", name
         assert read_last_source(you).startswith(source.url), name

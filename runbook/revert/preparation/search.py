@@ -8,7 +8,6 @@ from dataclasses import replace
 
 from runbook.base import typed_command
 from runbook.base.errors import FinalRefusal, NextStep, NoSuchState, RepeatCommand
-from runbook.base.text import visible
 from runbook.plan.recovery_url import parse_recovery
 from runbook.plan.repairs import Revert
 from runbook.revert.apply import cluster_objects
@@ -51,13 +50,9 @@ def take_first(sources: DeletionSources, candidates: Iterable[Sequence[Revert]])
     failures: list[NoSuchState] = []
     for entries in candidates:
         try:
-            found = RevertReader(sources, entries).read()
+            return RevertReader(sources, entries).read()
         except NoSuchState as error:
             failures.append(error)
-            continue
-        if failures:
-            print(visible(f"The earlier state is taken from {entries[0].source}"), file=sources.stream)
-        return found
     raise FinalRefusal(
         "\n  ".join(["no source has the state that the revert needs:", *(error.message for error in failures)]),
         reference=failures[-1].reference,
