@@ -67,6 +67,8 @@ def _form_of(kind: Any, forms: Forms | None) -> Form:
 
 def to_plain(value: Any, text: Callable[[str], str] = str, forms: Forms | None = None) -> Any:
     """Return the value as maps, lists and scalars. Every string passes through ``text``."""
+    if value is None or type(value) in (bool, int, float):
+        return value
     if isinstance(value, Enum):
         return value.value
     if isinstance(value, str | Path):
@@ -83,6 +85,8 @@ def to_plain(value: Any, text: Callable[[str], str] = str, forms: Forms | None =
 
 def from_plain(kind: Any, value: Any, unknown: list[str], path: str = "", forms: Forms | None = None) -> Any:
     """Return the value as that type, and add the paths of keys that it lacks to ``unknown``. Raises ParseError."""
+    if type(value) is kind and kind in (str, bool):  # most values are these
+        return value
     origin = get_origin(kind)
     arguments = get_args(kind)
     if origin in (Union, UnionType):
@@ -110,6 +114,8 @@ def _parse_union(kinds: tuple[Any, ...], value: Any, unknown: list[str], path: s
     errors = []
     fitting = []
     for kind in kinds:
+        if kind is NoneType:
+            continue
         unknown_keys: list[str] = []
         try:
             fitting.append((from_plain(kind, value, unknown_keys, path, forms), unknown_keys))
@@ -127,20 +133,24 @@ def _parse_dataclass(kind: Any, value: dict[str, Any], unknown: list[str], path:
     form = _form_of(kind, forms)
     names = form.names
     arguments = {}
-    required = {
-        class_field.name
-        for class_field in fields(kind)
-        if class_field.default is MISSING and class_field.default_factory is MISSING
-    }
     for key, name in names.items():
         if key in value:
             arguments[name] = from_plain(hints[name], value[key], unknown, f"{path}.{key}", forms)
-        elif name in required:
+        elif name in _list_required_fields(kind):
             raise ParseError(f"{path}.{key} is missing")
     for key in form.zero_if_unknown.split():
         arguments[names[key]] = arguments.get(names[key]) or None
     unknown += [f"{path}.{key}" for key in value if key not in names]
     return kind(**arguments)
+
+
+@functools.cache
+def _list_required_fields(kind: Any) -> frozenset[str]:
+    return frozenset(
+        class_field.name
+        for class_field in fields(kind)
+        if class_field.default is MISSING and class_field.default_factory is MISSING
+    )
 
 
 def _parse_scalar(kind: Any, value: Any) -> Any:
@@ -153,6 +163,6 @@ def _parse_scalar(kind: Any, value: Any) -> Any:
         return Path(value) if kind is Path else datetime.fromisoformat(value)
     if kind in (int, float) and type(value) in (int, kind) and abs(value) <= _MAX_NUMBER:
         return value
-    if kind in (str, bool, datetime) and type(value) is kind:
+    if kind is datetime and type(value) is datetime:
         return value
     raise ValueError(value)

@@ -1,5 +1,6 @@
 """Groups of verbs: one verb is one module or package, imported when it is typed."""
 
+import functools
 import importlib
 import pkgutil
 from collections.abc import Mapping, Sequence
@@ -33,6 +34,12 @@ HELPER_MODULES = {
 """Modules in these packages that are not verbs."""
 
 
+@functools.cache
+def _find_verbs(folder: Path) -> frozenset[str]:
+    modules = pkgutil.iter_modules([str(folder)])
+    return frozenset(module.name.replace("_", "-") for module in modules if module.name not in HELPER_MODULES)
+
+
 class LazyGroup(click.Group):
     """The verbs of one package. The first line of a verb's module is its summary."""
 
@@ -52,8 +59,7 @@ class LazyGroup(click.Group):
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return all verbs, sorted by name."""
-        modules = pkgutil.iter_modules([str(self._folder)])
-        return sorted(module.name.replace("_", "-") for module in modules if module.name not in HELPER_MODULES)
+        return sorted(_find_verbs(self._folder))
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Return the verb's command, or None if the verb is unknown."""

@@ -1,5 +1,6 @@
 """Certificates, parsed from the PEM text of a host's files. This program never reads private keys."""
 
+import functools
 import hashlib
 import re
 from collections.abc import Sequence
@@ -35,6 +36,7 @@ class Certificate:
     for_clients: bool
 
 
+@functools.lru_cache  # all hosts have the same CAs, and several checks read each file
 def parse_certificate(text: str) -> Certificate:
     """Parse the first certificate of a PEM text. Raises ParseError if there is none, or it is invalid."""
     try:
@@ -61,6 +63,7 @@ def parse_certificate(text: str) -> Certificate:
         raise ParseError(f"not a readable certificate: {brief(error)}") from None
 
 
+@functools.lru_cache
 def is_issued_by(text: str, ca_pem: str) -> bool:
     """Return True if the first certificate of ``text`` was signed by one in ``ca_pem``, or by a later one in ``text``.
 
@@ -85,6 +88,7 @@ def parse_longest_lasting(text: str) -> Certificate:
     return max(map(parse_certificate, _pem_blocks(text, "CERTIFICATE") or [text]), key=lambda ca: ca.not_after)
 
 
+@functools.lru_cache
 def public_keys(text: str) -> tuple[str, ...]:
     """Return the digests of the public keys in a PEM text, and of those in its certificates."""
     try:
