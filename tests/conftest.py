@@ -122,6 +122,12 @@ def _plain_commands(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(autouse=True)
+def _no_wait_for_the_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A run flushes each line of its journal, but no test cuts this machine's power."""
+    monkeypatch.setattr(os, "fsync", os.fstat)
+
+
+@pytest.fixture(autouse=True)
 def _no_earlier_downloads() -> None:
     """A command's plain copies end with its process, but tests share one."""
     held_copy.release_all()

@@ -155,6 +155,8 @@ def generate_cells():
 
 @pytest.fixture
 def responder(tmp_path, monkeypatch):
+    # This checksum only tells two builds of the program apart, and each command would compute it again.
+    monkeypatch.setattr("runbook.operate.planning.digest.steps_digest", lambda *_: "0" * 64)
     return FakeDriver(tmp_path, monkeypatch)
 
 
