@@ -36,7 +36,7 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
         report = json.loads(running.result().stdout)
         assert report["recommended"] == "survivor"
         assert [m["verified_by"] for m in report["members"] if m["data"] == "intact"] == ["disk"]
-        assert str(copies) in running.result().stderr
+        assert any(copies.iterdir())
         assert bytes_moved(lab) - began < 5e6 + 1.3 * packed
         for words in (shlex.split(step["command"]) for step in report["ways"][0]["steps"] if step["command"]):
             typed = words[words.index("runbook") + 1 :]
