@@ -341,7 +341,8 @@ class RevertReader:
         counts = Counter(map(kind_of, keys))
         saw = (
             "left out, because no known deployment tool has written them, so they may be a controller's records: "
-            f"{list_briefly(f'{count} {kind}' for kind, count in counts.most_common())}"
+            f"{list_briefly(f'{count} {kind}' for kind, count in counts.most_common())} "
+            f"({list_briefly(map(label, keys))})"
         )
         names = sorted(counts)
         if not any(entry.selects_everything for entry in self._entries):

@@ -58,6 +58,7 @@ def test_only_what_a_tool_has_written_to_custom_resources_goes_back(world, books
     assert list_work(packed) == {"deployed": "update"}
     assert read_requests(packed)["deployed"]["spec"] == {"size": 1, "node": "w2"}
     assert "2 books.example.com" in find_note(packed, note_ids.UNATTRIBUTED).saw
+    assert "books.example.com/shop/record" in find_note(packed, note_ids.UNATTRIBUTED).saw
 
 
 def test_a_named_kind_needs_no_known_tool(world, books):
