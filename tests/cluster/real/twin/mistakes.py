@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from tests.cluster.real.twin.search import BAD_EDITS, FILES, Search
-from tests.cluster.real.twin.shop import BAD_VALUES, NEVER_READY, Shop
+from tests.cluster.real.twin.shop import BAD_VALUES, NEVER_READY, NEW_CLAIM, Shop
 from tests.cluster.real.twin.team import MISSING_IMAGE, Team
 
 CLIENT_SIDE = ()
@@ -39,9 +39,10 @@ def _name_manager(options: tuple[str, ...]) -> str:
     return "kubectl" if "--server-side" in options else "kubectl-client-side-apply"
 
 
-def _draw_upgrade(version: int, chance: random.Random) -> Mistake:
+def _draw_upgrade(version: int, chance: random.Random, *, adds_claim: bool = False) -> Mistake:
     shop, values = Shop.draw(chance), chance.sample(BAD_VALUES, chance.randint(2, 4))
-    wait = ["--wait"] if set(values).isdisjoint(NEVER_READY) and chance.random() < 0.5 else []
+    values += [NEW_CLAIM] if adds_claim else []
+    wait = ["--wait"] if set(values).isdisjoint([*NEVER_READY, NEW_CLAIM]) and chance.random() < 0.5 else []
     options = ["--set", ",".join(values), *wait]
     title = f"Helm {version} upgrade {' '.join(options)}"
     return Mistake(title, shop, lambda team: shop.deploy(team, *options), "helm", version, is_recorded=True)
@@ -131,6 +132,6 @@ KINDS: tuple[Callable[[random.Random], Mistake], ...] = (
     _draw_deletion,
     partial(_draw_pruning, (*CLIENT_SIDE, *BY_LABEL)),
     partial(_draw_upgrade, 4),
-    partial(_draw_upgrade, 3),
+    partial(_draw_upgrade, 3, adds_claim=True),
 )
 """The kind of mistake for each case of the scenario. The seed draws the rest."""

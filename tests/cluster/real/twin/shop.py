@@ -6,7 +6,9 @@ from dataclasses import dataclass
 from tests.cluster.real.building import PAUSE_IMAGE
 from tests.cluster.real.twin.team import CHARTS, MISSING_IMAGE, Team
 
-NEVER_READY = (f"image={MISSING_IMAGE}", f"cache.image={MISSING_IMAGE}", "probe=true", "claim=true")
+NEW_CLAIM = "claim=true"
+"""A revert never deletes a claim, so the team cannot become equal to its twin, and the result must name what stays."""
+NEVER_READY = (f"image={MISSING_IMAGE}", f"cache.image={MISSING_IMAGE}", "probe=true")
 """With these values, `helm upgrade --wait` would not end."""
 BAD_VALUES = (
     *NEVER_READY,
