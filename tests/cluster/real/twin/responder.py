@@ -18,6 +18,7 @@ from tests.support.errors import next_steps
 
 _LINE_OF_HISTORY = re.compile(r"^\S*\d\d:\d\d:\d\d\S* +~?(\d+) ", re.MULTILINE)
 _LINE_OF_PROGRESS = re.compile(r"^\+\d+:\d\d.*\n", re.MULTILINE)
+_ABOUT_DONE_WORK = re.compile(r"^(?:Done|Check|What it means):.*\n(?: .*\n)*", re.MULTILINE)
 _QUESTION = re.compile(r"Revert change (?P<number>\d+) too\? [^\n]*: \Z|Type (?P<name>\S+) to continue: \Z")
 _MAX_REFUSALS = 10
 
@@ -40,8 +41,8 @@ class Ending:
 
     @property
     def result(self) -> str:
-        """What follows the last line of progress."""
-        return _LINE_OF_PROGRESS.split(self.screen)[-1]
+        """What follows the last line of progress. To name an object as reverted is not to name a difference."""
+        return _ABOUT_DONE_WORK.sub("", _LINE_OF_PROGRESS.split(self.screen)[-1])
 
 
 def read_history(responder: RealDriver, team: Team, since: datetime, revisions: range) -> Lines:
