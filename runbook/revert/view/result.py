@@ -75,13 +75,12 @@ def _name_mistake(entry: Repair) -> str:
 
 
 def format_remainder(history: RunHistory) -> list[str]:
-    """Return the lines about what the run has done, what it has not, and what may do harm."""
+    """Return the lines about what the run has not undone, and about what may do harm."""
     if history.status not in UNDELETE_ENDED:
         return []
     shortfalls = [finding for finding in undelete_shortfalls(history) if not finding.is_blocking]  # the error has those
     hazards = [(HAZARDS[name].task, objects) for name, objects in read_hazards(history.last_findings).items()]
     texts_by_label = {
-        "Done:": [describe_work(history)],
         "Not as before:": [*map(_describe_with_remedy, shortfalls)],
         "Left:": [*map(_describe_with_remedy, undelete_doubts(history))],
         "Check:": [task.format(objects.format_names(_MAX_NAMES)) for task, objects in hazards if task],

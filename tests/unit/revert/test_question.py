@@ -107,7 +107,7 @@ def test_a_result_without_a_remainder_says_that_the_mistake_is_undone():
     history = end_revert("complete")
     assert result.state_result(history) == "The mistake is undone."
     assert result.describe_work(history) == "reverted configmap/shop/prices"
-    assert len(result.format_remainder(history)) == 1
+    assert result.format_remainder(history) == []
 
 
 def test_a_narrowed_revert_does_not_speak_for_the_whole_mistake():

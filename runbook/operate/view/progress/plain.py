@@ -151,6 +151,8 @@ class PlainView:
             doing = printable(describe_activity(self.tracker, now))
             if row is None or not doing:
                 return
+            if self._is_quiet and row.began and seconds_between(row.began, now) < self.patience:
+                return  # the silence is that of earlier steps, which were quick
             since = duration(round(seconds_between(row.began, now))) if row.began else "not started"
             self._say(f"{self.tracker.label(row)} … {since}, {doing}")
 

@@ -286,8 +286,8 @@ def _kept_snapshot(history: RunHistory) -> dict[str, str] | None:
 
 
 def format_tasks_and_warnings(history: RunHistory, plan: Plan | None) -> list[str]:
-    """Return the work by hand and the open warnings, for the end of a command."""
-    lines: list[str] = []
+    """Return the changed objects, the work by hand and the open warnings, for the end of a command."""
+    lines = _format_labelled("Done:", printable(extension_of_run(history).describe_work(history)))
     for number, sentence in enumerate(edit_tasks.describe_edits(history) if has_restored(history) else ()):
         lines += _format_labelled("" if number else "Protected:", sentence)
     lines += _format_tasks(history, plan)
