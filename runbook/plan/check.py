@@ -70,6 +70,8 @@ class Check(ABC):
 
     guards_lock: ClassVar[bool] = False
     """Locking a host relies on it, so it is also repeated between the prompt and the lock."""
+    watches_wait: ClassVar[bool] = False
+    """It reports what has happened while the prompt was waiting, so it is repeated at that moment too."""
     reads_data: ClassVar[bool] = False
     """It reads the members' databases or logs. The last look repeats that only after a wait, or a sign of change."""
     why_unchanging: ClassVar[str] = ""

@@ -1,7 +1,8 @@
 """The checks of a run; see :class:`runbook.engine.operation.Checks`.
 
 All first checks run once. If that was before the run was created, their step repeats only those that make it safe to
-lock. ``last_look.py`` has the rule by which they are repeated before the outage.
+lock, and those that watch the wait. ``last_look.py`` has the rule by which they are repeated before the
+outage.
 """
 
 from collections.abc import Sequence
@@ -79,11 +80,11 @@ class RunChecks:
         return answers
 
     def _repeat_lock_guards(self, step: CheckStep) -> None:
-        """Run the checks that guard the lock again on the nodes, and replace their findings.
+        """Run the checks that guard the lock or watch the wait again on the nodes, and replace their findings.
 
         The findings of the other checks are kept. So are the findings about the workers, which are not asked again.
         """
-        checks = step.checks.only(lambda check: check.guards_lock)
+        checks = step.checks.only(lambda check: check.guards_lock or check.watches_wait)
         renewed = self._inspect(step, checks, self.active_run.executor.nodes)
         repeated = {check.id() for check in checks}
         unasked = {worker.name for worker in self.active_run.plan.workers}

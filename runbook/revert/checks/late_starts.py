@@ -31,6 +31,7 @@ class LateStarts(ExaminingCheck[Sequence[Json] | ParseError], id="LateStarts"):
 
     severity = Severity.WARNS
     needs_download = True
+    watches_wait = True
     advice = "Replace the named pods after the revert."
 
     def applies(self, plan: Plan) -> bool:
