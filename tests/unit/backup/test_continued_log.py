@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import json
+import shlex
 import shutil
 import time
 from collections.abc import Iterator
@@ -13,10 +14,13 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.operate.forks import earlier_logs
 from runbook.operate.snapshots import recovered_snapshot
+from runbook.operate.snapshots.snapshot_supply import local_snapshot
+from runbook.plan.file.load import load_with_warnings
 from runbook.snapshots.etcd_files.wal.entries import Entries
 from runbook.snapshots.etcd_files.wal.records import RaftEntry
 from runbook.snapshots.members.recovery import kept_history
 from runbook.snapshots.members.recovery.moment import rfc3339
+from tests.support.cluster_data import CONFIG, NAMESPACE, UID, namespace_json
 from tests.support.driver.in_process import pretend_typed
 from tests.support.following import FollowedStore
 from tests.support.members import Member, cluster, disks_of
@@ -132,3 +136,21 @@ def test_the_snapshot_decides_a_failed_creation_in_a_purged_log(tmp_path: Path, 
         (log,) = earlier_logs.LogSearch(site.plan("latest").as_restore, 0, stack, revision=other + 1).open_logs()
         writes = [(event.key.decode(), event.revision, event.exact) for event in log.events()]
     assert writes == [(OTHER_KEY, other + 1, True), (KEY, other + 2, True)]
+
+
+def test_the_way_out_for_an_unsigned_folder_keeps_the_moment(site: FollowedStore) -> None:
+    etcd, at = site.members[0], int(time.time()) + 600
+    for file in site.shelf.path.iterdir():
+        file.unlink()
+    etcd.put(NAMESPACE.decode(), namespace_json(UID))
+    etcd.put(CONFIG.decode())
+    shutil.copy(etcd.snapshot(), site.shelf.path / "etcd.db")
+    moment = delete_again(etcd, at)
+    pretend_typed("run", "plan.yaml")
+    for until in (moment, rfc3339(at), BEFORE_DELETION):
+        with pytest.raises(Refused) as refused:
+            site.build(f"latest&until={until}")
+        (step,) = refused.value.next
+        source = shlex.split(step.command)[-1]
+        with local_snapshot(load_with_warnings(site.home / "plan.yaml", snapshot=source)[0], None) as built:
+            assert built.snapshot.recovery_report.revision == moment, source

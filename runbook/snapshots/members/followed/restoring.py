@@ -436,6 +436,8 @@ def choose_bases(
     if name and not is_name(name):
         signatures.require_signed(store, name, None)
     if not listed.items:
+        if until and (file := _find_unsigned_file_before(shelf, until)):
+            raise _unsigned_error(store, file, until)
         signatures.require_no_newer_foreign_file(shelf, until=_parse_until_time(until))
     if not is_name(name) and (name or only_others_count(shelf, listed)):
         named = tuple(backup for backup in shelf.backups if name in ("", backup.entry.name))
