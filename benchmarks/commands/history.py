@@ -22,11 +22,11 @@ STOP_KUBERNETES = "systemctl stop kubelet; crictl stop $(crictl ps -q --name kub
 """The lab's API server cannot read protobuf."""
 LOG_SECONDS = 2 * 3600
 RENEWAL_SECONDS = 10
-LEASE = b"/registry/leases/kube-system/kube-scheduler"
+LEASE = b"/registry/leases/kube-system/apiserver-benchmark"
 
 
 def encode_lease(renewed_at: int) -> bytes:
-    lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "kube-scheduler"}}
+    lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "apiserver-benchmark"}}
     return encode(lease | {"spec": {"holderIdentity": "m1", "renewTime": renewed_at}})
 
 
