@@ -4,6 +4,7 @@ import hashlib
 import json
 import sys
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, override
 
 from runbook.engine.runs import migrations
@@ -54,7 +55,7 @@ class Reverts(RepairExtension):
 
     @override
     def build_procedure(self, entries: Sequence[Repair], nodes: Sequence[str], *, stacked: bool) -> Procedure:
-        return sequence.build_procedure(entries)
+        return replace(sequence.build_procedure(entries), past_participle=self.choose_wording(entries).done)
 
     @override
     def adapt_to_run(self, procedure: Procedure, header: Mapping[str, Any]) -> Procedure:
