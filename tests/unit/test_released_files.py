@@ -113,6 +113,15 @@ STABLE_KEYS = (
 )
 
 
+def each_run(runs):
+    """Repeat a test for these stored runs. Those of the first and of the last release are fast tests."""
+    cases = [
+        pytest.param(release, name, marks=() if release in (FIRST, LAST) else pytest.mark.slow)
+        for release, name in runs
+    ]
+    return pytest.mark.parametrize(("release", "name"), cases, ids=str)
+
+
 @pytest.fixture
 def laptop(tmp_path, monkeypatch):
     monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "state"))
@@ -146,7 +155,7 @@ def test_plans_are_valid_and_can_be_previewed(release, laptop):
     assert laptop.document("preview", release.stored / "plans/restore.yaml")["steps"]
 
 
-@pytest.mark.parametrize(("release", "name"), RESTORES + PAUSED + KEPT_SNAPSHOTS + KILLED_REVERTS + OTHER_RUNS, ids=str)
+@each_run(RESTORES + PAUSED + KEPT_SNAPSHOTS + KILLED_REVERTS + OTHER_RUNS)
 def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name, laptop):
     run, recorded = laptop.run(release, name), (release.stored / name / "status.json").read_text()
     shown = laptop.runbook("status", run.id, "--output", "json").stdout
@@ -168,7 +177,7 @@ def test_a_run_is_listed_shown_and_reported_as_its_release_saw_it(release, name,
     assert bool(reported["outcome"]["notes"]) is (release is FIRST)
 
 
-@pytest.mark.parametrize(("release", "name"), [*((release, "closed") for release in RESUMABLE), *OTHER_RUNS], ids=str)
+@each_run([*((release, "closed") for release in RESUMABLE), *OTHER_RUNS])
 def test_a_run_keeps_its_steps_and_its_plan(release, name, laptop):
     """Step IDs must not change.
 
@@ -245,7 +254,7 @@ def collect_leaves(value, path=()):
     return {leaf for key, item in items for leaf in collect_leaves(item, (*path, key))}
 
 
-@pytest.mark.parametrize(("release", "name"), INCIDENTS, ids=str)
+@each_run(INCIDENTS)
 def test_saved_facts_load_without_loss_and_give_the_same_recommendation(release, name, laptop):
     """Facts are what triage has collected from the hosts. They can be saved, and given to `triage --facts` later."""
     directory, file = release.stored / name / "triage", laptop.home / "facts.json"
@@ -422,7 +431,7 @@ def test_a_bundle_has_the_files_of_its_plan(release, laptop):
     laptop.runbook("snapshot", "verify", f"file://{store}/{item.sidecar.name}", "--identity-file", key)
 
 
-@pytest.mark.parametrize(("release", "name"), [*((release, "closed") for release in RELEASES), *OTHER_RUNS], ids=str)
+@each_run([*((release, "closed") for release in RELEASES), *OTHER_RUNS])
 def test_a_run_can_be_shown_wherever_it_stopped(release, name, laptop):
     lines = laptop.run(release, name).read_lines()
     for end in (line["seq"] for line in lines if line["event"] in ("state", "step")):
