@@ -181,6 +181,7 @@ def test_if_the_snapshots_host_cannot_be_read_the_others_give_the_bundle_if_they
         assert (found.bundle, "m1" in found.why) == (None, True)
 
 
+@pytest.mark.slow
 def test_only_a_plan_with_an_external_ca_accepts_a_bundle_without_the_key_of_a_ca(host, tmp_path):
     def without(*names):
         whole = read(host).bundle

@@ -164,6 +164,7 @@ def test_the_results_table_says_whether_its_goals_are_met(changed: dict[str, Any
     assert not table([*results, {"seed": 100, "error": "the lab did not boot"}])[1]
 
 
+@pytest.mark.slow
 def test_the_seeds_have_every_size_and_every_kind() -> None:
     incidents = [incident(seed) for seed in range(1, 601)]
     assert incidents[16] == incident(17)

@@ -59,6 +59,7 @@ def test_help_imports_no_verb() -> None:
     assert done.stdout.strip() == "[]"
 
 
+@pytest.mark.slow
 def test_the_readers_of_a_run_import_nothing_that_drives_or_draws_one(tmp_path: Path) -> None:
     shutil.copytree(startup.STORED_RUN / "runs", tmp_path / "runs")
     script = (
@@ -85,6 +86,7 @@ def test_the_readers_of_a_run_import_nothing_that_drives_or_draws_one(tmp_path: 
     assert {name for name in imported if ".checks." in name} == {"runbook.control_plane.checks.waiting"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("module", "unneeded"),
     [

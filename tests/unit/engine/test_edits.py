@@ -96,6 +96,7 @@ def test_a_resume_before_the_outage_chooses_again():
     assert simulation.applied_transactions == BOTH
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["StageEdits", "StopApiServers", "StartEtcd"])
 def test_the_edits_on_the_hosts_are_written_although_the_old_data_cannot_be_read_any_more(simulation, step):
     simulation.until(step)
@@ -205,6 +206,7 @@ def restored():
     return simulation
 
 
+@pytest.mark.slow
 def test_a_late_rollback_makes_the_edits(restored):
     assert restored.session("backward") == "rolled-back"
     assert restored.applied_transactions == BOTH
@@ -222,6 +224,7 @@ def test_the_edits_of_a_late_rollback_speak_of_no_snapshot_and_no_restore(restor
     assert "restore" not in text
 
 
+@pytest.mark.slow
 def test_a_return_to_the_restored_data_makes_its_own_edits(restored):
     restored.session("backward")
     restored.edits = choose(BEFORE, {**SINCE, JOB: job(RUNNING)}).packed
@@ -230,6 +233,7 @@ def test_a_return_to_the_restored_data_makes_its_own_edits(restored):
     assert restored.faults(restored=True) == []
 
 
+@pytest.mark.slow
 def test_a_late_rollback_does_not_repeat_the_edits_of_the_restore(simulation):
     simulation.session("forward")
     simulation.edits = NOTHING_TO_EDIT
@@ -239,6 +243,7 @@ def test_a_late_rollback_does_not_repeat_the_edits_of_the_restore(simulation):
     assert list_blocking(simulation) == []
 
 
+@pytest.mark.slow
 def test_an_edit_that_etcd_refuses_does_not_stop_a_late_rollback(restored):
     restored.world.refused_transactions = {2}
     assert restored.session("backward") == "rolled-back"  # the fake runs no check
@@ -246,6 +251,7 @@ def test_an_edit_that_etcd_refuses_does_not_stop_a_late_rollback(restored):
     assert JOB in finding.saw
 
 
+@pytest.mark.slow
 def test_a_late_rollback_chooses_again_after_a_question_has_waited(restored, monkeypatch):
     restored.edits = NOTHING_TO_EDIT
     reconsider = Guard.reconsider
@@ -270,6 +276,7 @@ def test_a_node_that_returns_gets_the_edits_from_the_others(simulation):
     assert simulation.faults(restored=True) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("last_step", ["RestoreAside", "SwapData", "StartApiServers"])
 def test_a_late_rollback_that_was_begun_without_the_steps_for_edits_resumes(restored, monkeypatch, last_step):
     """That is how 0.10.0 has left it."""

@@ -392,6 +392,7 @@ def test_finish_does_not_remove_what_a_command_still_works_on(monkeypatch: pytes
     assert not simulation.after_finish()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("what", ["forward", "backward", "finish"])
 def test_a_superseded_engine_gives_up(monkeypatch: pytest.MonkeyPatch, what: str) -> None:
     simulation = Simulation(plan())

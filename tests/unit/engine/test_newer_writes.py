@@ -43,6 +43,7 @@ def halts(simulation: Simulation, **options: Any) -> None:
     assert all(host.lineage() == f"old {name}" for name, host in simulation.world.hosts.items())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("last_moment", [False, True])
 def test_it_halts_again_at_each_resume_and_the_rollback_keeps_the_old_data(
     monkeypatch: pytest.MonkeyPatch, last_moment: bool
@@ -63,6 +64,7 @@ def test_leaving_the_host_out_does_not_pass_the_halt(monkeypatch: pytest.MonkeyP
     halts(simulation, without=["m2"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["StopApiServers", "StopEtcd", "SwapData"])
 def test_writes_that_arrive_while_no_engine_runs_halt_the_resume(monkeypatch: pytest.MonkeyPatch, step: str) -> None:
     simulation, logs = begun(monkeypatch)

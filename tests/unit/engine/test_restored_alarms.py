@@ -17,6 +17,7 @@ def mends(simulation):
     return [line["host"] for line in simulation.lines if line["event"] == "begin" and ".mend." in line["key"]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("alarm", [NOSPACE, CORRUPT])
 def test_a_run_and_its_late_rollback_clear_the_alarm(alarm):
     no_checks()

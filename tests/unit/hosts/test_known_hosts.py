@@ -140,6 +140,7 @@ def test_the_use_of_sudo_follows_from_the_user_and_the_setting(user: str, sudo: 
     assert Address.from_json(address.to_json()) == address
 
 
+@pytest.mark.slow
 def test_importing_the_package_does_not_import_fabric() -> None:
     code = (
         "import runbook.hosts.parallel, sys; sys.exit(any(m in sys.modules for m in ('fabric', 'paramiko', 'invoke')))"

@@ -91,6 +91,7 @@ def test_a_part_that_a_power_cut_has_torn_is_sent_anew(line, size):
     assert line.deliver() > 0.5
 
 
+@pytest.mark.slow
 def test_an_upload_may_take_hours_while_data_flows(line, monkeypatch):
     monkeypatch.setattr(remote_command, "time", line)
     line.cuts, line.slow = [2_000_000], 3600

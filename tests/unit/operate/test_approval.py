@@ -46,6 +46,7 @@ def checkout(directory: Path, spec: dict[str, Any]) -> PreparedRun:
     return prepare_preview(load(directory / "plan.yaml", repairs=True))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", SPECS, ids=str)
 def test_a_colleagues_checkout_has_the_same_digest(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, spec: Any) -> None:
     digests = set()
@@ -81,6 +82,7 @@ def test_the_digest_of_a_point_in_time_covers_its_objects_and_not_its_file(tmp_p
     assert digest("", "whole") != digest("", "other")  # a moment that 0.6.0 has kept
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "takes_offline", "takes_checked"),
     [

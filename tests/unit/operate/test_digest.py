@@ -106,6 +106,7 @@ def test_the_digest_does_not_change_with_layout_place_run_or_holder() -> None:
     assert digest_of(build_full_plan(), other_run, PROCEDURE) == mine
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("field", ["sha256", "etcdctl_sha256", "etcdutl_sha256"])
 def test_the_digest_changes_with_the_checksum_of_each_input(field: str) -> None:
     changed: dict[str, Any] = {field: "01" * 32}

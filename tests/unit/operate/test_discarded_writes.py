@@ -153,6 +153,7 @@ def test_a_rollback_is_refused_before_the_question_only_if_its_data_was_replaced
         require_own_data(plan(), RUN_INPUTS, history, hosts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "returns", [pytest.param(False, id="a late rollback"), pytest.param(True, id="a return to the restored data")]
 )

@@ -71,6 +71,7 @@ def test_the_plans_store_gets_the_record_whatever_the_source(history, source):
     assert fork_records.parse_record(path.read_bytes()) == [FORK]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sessions", "absent", "generations"),
     [

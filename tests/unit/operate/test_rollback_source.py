@@ -60,6 +60,7 @@ def test_a_wiped_node_is_left_out_and_all_figures_are_journalled(simulation):
     assert list_keeping_hosts(simulation) == []
 
 
+@pytest.mark.slow
 def test_the_only_good_copy_is_asked_about_and_finish_would_keep_it(simulation):
     simulation.world.alone["m1"] = "/registry/namespaces/default"
     simulation.world.logs_lost.add("m2")
@@ -87,6 +88,7 @@ def test_the_next_command_keeps_the_earlier_decisions(simulation):
     assert require_error(simulation, source_host="m3").next[0].command.endswith("--from m3 --keep-uncertain")
 
 
+@pytest.mark.slow
 def test_an_empty_cluster_returns_only_on_request(simulation):
     simulation.world.alone["m1"] = "/registry/namespaces/default"
     for name in ("m2", "m3"):

@@ -90,6 +90,7 @@ def test_the_default_quota_is_too_small_beside_peers_that_have_outgrown_it(machi
     assert machine.chosen({"etcd": ""}, small, raised) == {"etcd": 1}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     ["authorization-mode", "service-account-issuer", "service-cluster-ip-range", "oidc-issuer-url", "anonymous-auth"],
@@ -99,6 +100,7 @@ def test_another_setting_for_access_warns(machine, name):
     assert [finding.severity for finding in machine.findings() if name in finding.saw] == [Severity.WARNS]
 
 
+@pytest.mark.slow
 def test_a_finished_upgrade_goes_back_whole_by_one_version_and_after_its_kubelet(machine):
     for name in (API, MANAGER, SCHEDULER):
         machine.edit("now", name, NEWER)

@@ -72,6 +72,7 @@ def test_a_peer_that_is_switched_off_only_warns_if_one_host_has_finished_asking(
     assert any("does not answer" in finding.saw for finding in list_peer_findings(reported_findings))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "question",
     [
@@ -164,6 +165,7 @@ def test_an_unrecognised_error_does_not_show_that_a_peer_is_down():
     assert finding.is_ignorable
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "failure",
     [

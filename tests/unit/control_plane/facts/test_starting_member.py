@@ -30,6 +30,7 @@ def judge_after_m2_was_refused(statuses, own_attempts, metrics=NO_METRICS):
     return list(peer_ports.analyze(replace(facts, hosts=(replace(m1, member=m1_state), *others))))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("second_status", [NO_STATUS, STATUS], ids=["still silent", "then answers"])
 @pytest.mark.parametrize("second_attempt", [REFUSED, OPEN], ids=["still refuses itself", "then accepts itself"])
 @pytest.mark.parametrize("first_attempt", [REFUSED, TIMED_OUT], ids=["refused itself", "too slow to try"])

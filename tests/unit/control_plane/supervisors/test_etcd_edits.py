@@ -39,6 +39,7 @@ def is_mended(n, members=""):
     return not any(one.judge(run(one.command)) for one in editor(n).etcd_mended(members).questions)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

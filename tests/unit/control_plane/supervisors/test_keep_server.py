@@ -108,6 +108,7 @@ def test_a_missing_server_named_in_the_plan_has_no_fallback_while_a_run_prepares
     assert host.kept == ""
 
 
+@pytest.mark.slow
 def test_without_a_server_of_the_series_the_error_lists_the_versions_found(host: Host) -> None:
     host.etcd("etcd", "3.6.1")
     host.image("3.4.30")

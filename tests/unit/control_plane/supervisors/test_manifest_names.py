@@ -104,6 +104,7 @@ def sh(script: str, *words: object) -> str:
     return subprocess.check_output(["sh", "-c", script, "runbook", *map(str, words)], text=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_the_manifest_is_found_in_any_form_among_similar_pods(tmp_path: Path, form: str) -> None:
     member = host_config.from_manifests(Host(tmp_path, {**OTHER_PODS, "store": FORMS[form]}).read(), "/live").member

@@ -23,6 +23,7 @@ def edited(text: str, members: str, other_file: str = "/dev/null") -> str:
     return subprocess.check_output(["sh", "-c", script, "edit", members, other_file], input=text, text=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_an_edit_changes_only_the_values_of_the_join_settings(form: str) -> None:
     old = ("a=https://10.0.0.1:2380", "new")
@@ -45,6 +46,7 @@ def test_the_same_members_in_another_order_need_no_edit(form: str) -> None:
     assert edited(text, MEMBERS) == text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("form", "added"),
     [

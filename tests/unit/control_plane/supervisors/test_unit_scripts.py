@@ -93,6 +93,7 @@ def test_a_stopped_unit_stays_stopped(tmp_path: Path) -> None:
     host.assert_as_it_was()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way_back", ["start", "undo_stop"])
 def test_the_units_that_systemd_stops_with_etcd_are_started_again(tmp_path: Path, way_back: str) -> None:
     host = require_host_with_saved_config(tmp_path)

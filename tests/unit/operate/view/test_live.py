@@ -79,6 +79,7 @@ def test_finish_does_not_draw_the_steps_of_the_outage_again(tmp_path, monkeypatc
     assert "Stop etcd" not in "".join(draw_plain_rows(live))
 
 
+@pytest.mark.slow
 def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
     simulation = require_complete_run()
     until = count_lines_until(simulation, "StopEtcd", "ACTING")

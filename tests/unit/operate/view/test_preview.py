@@ -118,6 +118,7 @@ def assert_shown(line: str, action: Action, named: dict[str, str]) -> None:
     assert texts == [plain(w) if "\n" in w else w for w in action.unmasked_argv()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plan", PLANS, ids=lambda p: f"{len(p.nodes)} nodes, {len(p.workers)} workers")
 def test_every_command_of_every_step_is_shown_exactly(plan: Plan) -> None:
     text = render(with_digest(plan, RUN_INPUTS, PROCEDURE))
@@ -243,6 +244,7 @@ def test_the_plans_own_checks_are_marked_as_its_shell_text() -> None:
     assert "THE PLAN'S OWN CHECKS" not in render(with_digest(plan(3), RUN_INPUTS, PROCEDURE))
 
 
+@pytest.mark.slow
 def test_a_snapshot_that_is_not_known_yet_is_said_to_be_so() -> None:
     on_node = replace(plan(3), snapshot=replace(plan(3).snapshot, source="host://m1/s.db", node="m1"))
     text = render(with_digest(on_node, RUN_INPUTS, PROCEDURE))
@@ -276,6 +278,7 @@ def test_two_renderings_are_the_same_in_other_processes_too() -> None:
         assert run.stdout.decode() == here
 
 
+@pytest.mark.slow
 def test_the_run_and_its_holder_are_placeholders_in_a_real_run_too() -> None:
     real = replace(RUN_INPUTS, run="prod-20260409t140000z-1a2b", user_at_machine="ops@laptop")
     assert render(with_digest(rich_plan(), real, PROCEDURE)) == render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
@@ -299,6 +302,7 @@ def resolve(argv: Sequence[str], named: dict[str, str]) -> list[str]:
     return [named[w[1:-1]] if re.fullmatch(r"<[\w.-]+>", w) else w for w in argv]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plan", PLANS, ids=lambda p: f"{len(p.nodes)} nodes, {len(p.workers)} workers")
 def test_the_json_document_has_every_command_of_every_step(plan: Plan) -> None:
     document: dict[str, Any] = json.loads(json.dumps(preview.document(with_digest(plan, RUN_INPUTS, PROCEDURE))))

@@ -40,6 +40,7 @@ def test_every_step_with_an_undo_has_a_summary_of_the_undo() -> None:
             assert bool(step.undo(Target(plan(3), RUN_INPUTS, plan(3).nodes[0]))) is bool(step.undo_short), step.id()
 
 
+@pytest.mark.slow
 def test_each_form_has_the_same_digest() -> None:
     whole = plan(3)
     forms = [

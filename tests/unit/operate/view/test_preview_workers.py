@@ -43,6 +43,7 @@ def test_the_short_preview_does_not_grow_with_the_workers() -> None:
     assert len(with_thousand) < 1.1 * len(with_ten)
 
 
+@pytest.mark.slow
 def test_the_full_previews_have_the_commands_of_every_worker() -> None:
     many = add_workers(MANY)
     names = [worker.name for worker in many.workers]
@@ -51,6 +52,7 @@ def test_the_full_previews_have_the_commands_of_every_worker() -> None:
     assert f"on {', '.join(names)}:" in text.render(with_digest(many, INPUTS, PROCEDURE), appendix=False)
 
 
+@pytest.mark.slow
 def test_all_previews_have_the_digest_that_a_run_compares() -> None:
     many = add_workers(MANY)
     digest = digest_of(many, INPUTS, PROCEDURE)
@@ -59,6 +61,7 @@ def test_all_previews_have_the_digest_that_a_run_compares() -> None:
     assert document.document(with_digest(many, INPUTS, PROCEDURE))["digest"] == digest
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "last_worker",
     [

@@ -28,6 +28,7 @@ def test_a_replacement(tmp_path: Path) -> None:
     golden(shown("replace: m2", tmp_path).rpartition("digest: ")[0].replace(__version__, "<VERSION>"))
 
 
+@pytest.mark.slow
 def test_every_form_has_the_same_digest_and_marks_what_has_no_undo(tmp_path: Path) -> None:
     document = json.loads(shown(EVERY, tmp_path, "--output=json"))
     texts = [shown(EVERY, tmp_path, *options) for options in ((), ("--commands",), ("--scripts",))]

@@ -375,6 +375,7 @@ def test_nothing_is_read_but_the_journal(monkeypatch: pytest.MonkeyPatch) -> Non
     report.markdown(lines, replay(lines))
 
 
+@pytest.mark.slow
 def test_what_remains_after_a_rollback_is_what_is_there() -> None:
     """The staged snapshot is removed with the rest of what was prepared; what was discarded is kept."""
     simulation = life_with_header()
@@ -431,6 +432,7 @@ def test_of_a_run_that_another_machine_took_over_the_outage_is_told_as_far_as_kn
     steady_golden(outage_in(report.markdown(lines, replay(lines))))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["complete", "closed"])
 def test_the_report_does_not_name_itself_as_what_to_do_next(end: str) -> None:
     simulation = life_with_header()

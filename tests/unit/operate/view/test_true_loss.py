@@ -138,6 +138,7 @@ def test_a_member_without_a_leader_gives_only_a_lower_bound(plan):
     assert run_check(plan, build_answers(SET_UP, revision=9, has_leader=False))[0].data["at_least"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("rows", "uid"),
     [
@@ -211,6 +212,7 @@ def test_what_the_control_plane_keeps_itself_is_no_loss():
     assert compare(served=node, replaced=after).created == users
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("member", [CLOSED, build_answers(SET_UP, revision=9)], ids=["dead", "unchanged"])
 @pytest.mark.parametrize("final", [UNCHANGED, {"why": "no data"}], ids=["counted", "uncounted"])
 def test_a_newer_copy_is_named_on_every_screen(plan, member, final):

@@ -88,6 +88,7 @@ def test_a_stream_that_is_gone_stops_nothing(quick: pytest.MonkeyPatch) -> None:
     assert failures == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("output", ["text", "json"])
 def test_a_checked_preview_prints_its_progress_only_on_standard_error(
     quick: pytest.MonkeyPatch, tmp_path: Path, output: str

@@ -302,6 +302,7 @@ def measure_loss(plan: Plan, cluster: Change) -> LossAmount:
     return parse_amount(findings_of_check("WhatIsLost", plan, cluster)[0].data)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "copy",
     [
@@ -315,6 +316,7 @@ def test_a_copy_of_a_data_directory_is_complete_only_if_etcd_confirms_that(plan:
     assert measure_loss(plan, serve_keys(UNCHANGED, LAST)) == Counted(Loss())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("note", ["log", "earlier-run"])
 def test_the_log_of_one_member_or_of_an_earlier_run_does_not_show_the_whole_loss(plan: Plan, note: str) -> None:
     account = build_account_until(20)

@@ -14,6 +14,7 @@ BALANCER = "10.0.1.100:12379"
 ALIVE, DEAD, UNKNOWN = "member {url} {name}", "refused {url} -", ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("address", "member_reply", "behind", "severity"),
     [

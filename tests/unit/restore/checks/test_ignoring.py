@@ -217,6 +217,7 @@ def test_an_ignored_finding_does_not_hide_that_its_host_fell_silent() -> None:
     assert [(finding.host, finding.silent) for finding in results if finding.is_blocking] == [("m2", True)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reference", ["all", "DiskSpace", "locks", "nodes-ready", "revert-destroys-data"])
 def test_ignoring_a_guard_or_an_unknown_check_id_is_a_usage_error(responder: FakeDriver, reference: str) -> None:
     plan = str(responder.plan_path)
@@ -237,6 +238,7 @@ def test_an_entry_needs_a_reason(responder: FakeDriver) -> None:
     assert problem["path"] == "spec.ignoreChecks[0].reason"
 
 
+@pytest.mark.slow
 def test_the_digest_covers_the_ids(responder: FakeDriver) -> None:
     def preview_digest(*options: str) -> str:
         return str(run_for_json(responder, "preview", str(responder.plan_path), *options)["digest"])
@@ -249,6 +251,7 @@ def test_the_digest_covers_the_ids(responder: FakeDriver) -> None:
     assert preview_digest() != plain
 
 
+@pytest.mark.slow
 def test_the_dry_run_offers_the_option_and_names_a_needless_entry(responder: FakeDriver) -> None:
     dry_run = ("preview", "--check", str(responder.plan_path))
     fill_disk(responder)
@@ -267,6 +270,7 @@ def test_no_command_is_offered_that_a_guard_would_refuse(responder: FakeDriver) 
     assert "--ignore-check" not in responder.runbook("run", str(responder.plan_path), "--yes", code=3).stderr
 
 
+@pytest.mark.slow
 def test_the_prompt_the_result_and_the_reports_have_the_entry_and_its_reason(responder: FakeDriver) -> None:
     texts: list[str] = []
     responder.patch.setattr("runbook.cli.run.build_confirmer", lambda *_, **__: texts.append)

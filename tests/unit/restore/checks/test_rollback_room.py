@@ -15,6 +15,7 @@ FREE_BLOCKS = (2 * GIB + 128 * MIB + 512 * MIB + 16 * MIB) // 4096
 """Enough to restore a snapshot of 1 GiB, but not to roll that back."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_on_host", [False, True], ids=["local", "on a host"])
 def test_the_snapshots_size_counts_against_the_room_for_a_rollback(tmp_path: Path, is_on_host: bool) -> None:
     file = tmp_path / "etcd.db"

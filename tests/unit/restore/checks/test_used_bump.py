@@ -96,6 +96,7 @@ CONSENT = (Event.CONSENT, {"text": ""})
 SEEN_HIGH = {"seen_revision": 5 * BILLION}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("run", "billions"),
     [
@@ -162,6 +163,7 @@ def test_the_default_from_the_clock_needs_no_attention():
     assert check_bump(WITHOUT_BUMP, no_etcd()).has_mark(NO_ACTION)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("running", "is_from_clock"),
     [
@@ -181,6 +183,7 @@ def test_the_default_leaves_room_for_writes_since_a_run_that_restored_an_older_s
     assert compute_default_bump() == 2 * BILLION
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("uid", "billions"),
     [
@@ -262,6 +265,7 @@ def test_a_number_in_the_plan_is_only_warned_of_if_the_cluster_has_data():
     assert check_bump(with_bump(PLAN, BILLION)).severity is Severity.WARNS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seconds_later", "severity"),
     [

@@ -161,6 +161,7 @@ def test_a_log_without_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> N
     golden(found)
 
 
+@pytest.mark.slow
 def test_the_log_is_read_again_if_etcd_rotates_its_files_meanwhile(tmp_path: Path) -> None:
     """What was read of a file may then be too little, so all is read again."""
     files = big()

@@ -143,6 +143,7 @@ HARMLESS_FILES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", HARMLESS_FILES)
 def test_a_file_that_cannot_be_a_newer_backup_stops_nothing(case, home):
     cron = write(home / "cron", {OLD_NAME: OLD, **HARMLESS_FILES[case]})
@@ -217,6 +218,7 @@ def test_triage_still_recommends_what_needs_no_backup(members, way, home):
     assert replay(facts_of(facts), Path("facts.json")).ways[0].id == way
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", WITH_HEADERS)
 def test_a_named_encrypted_file_is_unread_and_not_damaged(ending, home):
     write(home, {ending: ENCRYPTED[ending]})

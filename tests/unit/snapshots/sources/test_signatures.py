@@ -218,6 +218,7 @@ def test_the_daily_job_fails_while_a_restore_would_be_refused(history):
     history.list(plan, "--max-age=1h")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("newest", ["signed snapshot", "unsigned snapshot", "unsigned segment", "other tool", "record"])
 def test_triage_leaves_the_choice_to_a_person_unless_the_newest_file_is_signed(history, newest, monkeypatch):
     monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", str(history.home / "age"))

@@ -132,6 +132,7 @@ LocalStore(Path(sys.argv[1])).write(sys.argv[2], slow())
 """
 
 
+@pytest.mark.slow
 def test_the_next_writer_removes_the_partial_file_of_a_killed_writer(store: LocalStore) -> None:
     """And one that lives is left alone."""
     command = [sys.executable, "-c", WRITER, str(store.path)]

@@ -97,6 +97,7 @@ def log_out():
         boot_key.destroy(directory.suffix[1:])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["plain.db", "db.gz", "tar", "tar.zst"])
 def test_three_commands_download_a_backup_once(bastion, ending):
     write(bastion.shelf.path, {f"etcd.{ending}": PACKERS.get(ending, bytes)(GOOD)})

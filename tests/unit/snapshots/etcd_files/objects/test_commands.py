@@ -177,6 +177,7 @@ def test_an_unreadable_last_object_leaves_no_part_of_the_result(option: str) -> 
     assert set(Path().iterdir()) == files
 
 
+@pytest.mark.slow
 def test_a_large_result_needs_a_temporary_directory_or_a_file(monkeypatch: pytest.MonkeyPatch) -> None:
     large = "€" * 1_500_000
     words = ("extract", save_snapshot(("configmaps/a/b", build_object(data=large))), "cm")
