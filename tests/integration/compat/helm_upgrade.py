@@ -10,6 +10,7 @@ from runbook.snapshots.members.recovery.moment import rfc3339
 from tests.lab.stories.cluster import write_note
 
 MARKS = {"meta.helm.sh/release-name": "shop", "meta.helm.sh/release-namespace": "default"}
+RECORD_TYPE = "helm.sh/release.v1"
 CHARTS = {1: {"prices": "good"}, 2: {"prices": "bad", "banner": "new"}}
 """The notes of each revision of the release."""
 
@@ -31,8 +32,8 @@ def make_a_bad_upgrade(at):
 
 def list_helm_statuses(at):
     """Return the status of each revision of the release, the oldest first."""
-    records = json.loads(at.kubectl("get", "secrets", "--namespace=default", "--selector=owner=helm", "--output=json"))
-    return [record["metadata"]["labels"]["status"] for record in records["items"]]
+    secrets = json.loads(at.kubectl("get", "secrets", "--namespace=default", "--output=json"))["items"]
+    return [secret["metadata"]["labels"]["status"] for secret in secrets if secret.get("type") == RECORD_TYPE]
 
 
 def _find_number(at, revision):
@@ -60,7 +61,7 @@ def _write_record(at, revision, status):
     content |= {"chart": {"metadata": {"name": "shop"}}, "config": CHARTS[revision], "manifest": manifest}
     packed = base64.b64encode(gzip.compress(json.dumps(content).encode(), mtime=0))
     labels = {"owner": "helm", "name": "shop", "version": str(revision), "status": status}
-    record = {"apiVersion": "v1", "kind": "Secret", "type": "helm.sh/release.v1"}
+    record = {"apiVersion": "v1", "kind": "Secret", "type": RECORD_TYPE}
     record["metadata"] = {"name": f"sh.helm.release.v1.shop.v{revision}", "labels": labels}
     record["data"] = {"release": base64.b64encode(packed).decode()}
     _write(at, "secrets", record, "Helm")
