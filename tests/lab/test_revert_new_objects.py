@@ -82,6 +82,7 @@ class Shop:
         before = self.responder.revision("m1")
         self.sync(*bodies)
         after = self.responder.revision("m1")
+        self.responder.plan.unlink(missing_ok=True)
         revert(self.responder, "--to", str(before), "--through", str(after), "-o", self.responder.plan)
         text = self.responder.plan.read_text()
         (entry,) = (line for line in text.splitlines() if line.lstrip().startswith("through:"))
