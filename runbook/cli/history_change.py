@@ -22,7 +22,9 @@ def show_change(
     """Print a change's objects, its fields and its related changes. Its objects are saved for a later revert."""
     request = object_plans.build_request("revert", plan, hosts, login)
     listing = RepeatCommand.changing({"--change": None}, "lists the changes")
-    entry = Revert(f"namespace/{namespace}" if namespace else ALL_OBJECTS, source=MEMBERS_URL, partial=True)
+    entry = Revert(
+        f"namespace/{namespace}" if namespace else ALL_OBJECTS, source=MEMBERS_URL, partial=True, delete_new=True
+    )
     with object_plans.open_cluster(request) as cluster, cluster.open_sources([entry]) as sources:
         inspected = ChangeSearch(sources, cluster.backups, [number], listing).inspect([number])
     objects = inspected.objects

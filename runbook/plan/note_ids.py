@@ -22,8 +22,6 @@ VERSIONS_KEPT = "versions-kept"
 REPLICAS_KEPT = "replicas-kept"
 RECORDS_KEPT = "records-kept"
 BRAKES_KEPT = "brakes-kept"
-KEPT_VALUES = (NOT_SCALED_DOWN, POLICY_KEPT, SIZE_KEPT, VERSIONS_KEPT, REPLICAS_KEPT, RECORDS_KEPT)
-"""The result repeats these. The note about brakes has a command, so it is a task anyway."""
 UNATTRIBUTED = "unattributed"
 OLDER = "older"
 UNDECIDED = "unattributed-changes"

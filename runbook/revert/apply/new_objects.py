@@ -38,6 +38,7 @@ _MARKS = {
     "client.lifecycle.config.k8s.io/deletion": ("detach",),
 }
 """The annotations and labels that tell a deployment tool not to delete an object, with their values."""
+INGRESS = "Ingress.networking.k8s.io"
 _KINDS_WITH_ADDRESS = ("Ingress", "Gateway")
 _CLASSES = {"priorityClassName": "PriorityClass.scheduling.k8s.io", "runtimeClassName": "RuntimeClass.node.k8s.io"}
 _JOB_FINALIZER = "batch.kubernetes.io/job-tracking"
@@ -64,7 +65,7 @@ class Stay(Enum):
         "Kubernetes would delete other objects with them",
         "look for objects that name them in their ownerReferences before you delete them",
     )
-    IN_USE = ("a workload or a binding refers to them", "delete them yourself once nothing refers to them")
+    IN_USE = ("a workload, an Ingress or a binding refers to them", "delete them yourself once nothing refers to them")
     WEBHOOK_STAYS = (
         "a new webhook or APIService stays, and may need them",
         "delete them yourself after that webhook or APIService",
@@ -151,9 +152,14 @@ def _find_needed(
     for body in everything:
         if id_of(body) not in gone:
             needed |= {name: Stay.IN_USE for name in _list_needs(body) if name in leaving}
-    if any(name.kind in (*WEBHOOKS, API_SERVICE) for name in staying):
-        needed |= {name: Stay.WEBHOOK_STAYS for name in leaving if not is_gate(name.kind)}
-    return needed
+    return needed | keep_for_webhooks(leaving, staying)
+
+
+def keep_for_webhooks(new: Iterable[ObjectId], staying: Iterable[ObjectId]) -> dict[ObjectId, Stay]:
+    """Return the new objects that stay because a new webhook or APIService stays, which fails without its server."""
+    if not any(name.kind in (*WEBHOOKS, API_SERVICE) for name in staying):
+        return {}
+    return {name: Stay.WEBHOOK_STAYS for name in new if not is_gate(name.kind)}
 
 
 def _group_by_owner(bodies: Iterable[Json]) -> dict[str, list[Json]]:
@@ -184,7 +190,7 @@ def _is_part_of(owner: Json, dependent: Json) -> bool:
 
 
 def _list_needs(body: Json) -> list[ObjectId]:
-    """Return what a workload or a binding refers to; nothing if it has ended, or only records a former template."""
+    """Return what an object refers to; nothing if it has ended, or only records a former template."""
     kind, namespace, _ = id_of(body)
     is_former_template = kind == "ReplicaSet.apps" and controller_of(body["metadata"].get("ownerReferences"))
     if is_former_template or has_finished(body) or body["metadata"].get("deletionTimestamp"):
@@ -194,7 +200,18 @@ def _list_needs(body: Json) -> list[ObjectId]:
     needs += [ObjectId(class_kind, "", str(spec[field])) for field, class_kind in _CLASSES.items() if field in spec]
     if kind == STATEFUL_SET and (service := field_at(body, ("spec", "serviceName"))):
         needs.append(ObjectId(SERVICE, namespace, service))
+    if kind == INGRESS:
+        needs += _list_needs_of_ingress(body.get("spec") or {}, namespace)
     return needs
+
+
+def _list_needs_of_ingress(spec: Json, namespace: str) -> Iterator[ObjectId]:
+    paths = (path for rule in spec.get("rules") or () for path in field_at(rule, ("http", "paths")) or ())
+    for backend in (spec.get("defaultBackend"), *(path.get("backend") for path in paths)):
+        if service := field_at(backend, ("service", "name")):
+            yield ObjectId(SERVICE, namespace, service)
+    for certificate in spec.get("tls") or ():
+        yield ObjectId(references.SECRET, namespace, certificate.get("secretName", ""))
 
 
 def has_finished(body: Json) -> bool:

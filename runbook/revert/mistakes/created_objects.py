@@ -34,6 +34,9 @@ def choose_removals(reversal: Reversal, states: States, read: ReadObject) -> Non
     dependents = selection.Selection(states.now, reversal.new, read)
     neighbours = [selection.read_or_empty(read, states.now, key) for key in dependents.keys - reversal.new.keys()]
     known = dict(_find_later_work(reversal, states, read))
+    if for_webhooks := new_objects.keep_for_webhooks(map(id_of, new), map(id_of, unselected.values())):
+        known |= for_webhooks
+        reversal.judged.update(unselected)
     if reversal.left_out.get(roles.UNREADABLE):
         known |= dict.fromkeys(map(id_of, new), Stay.UNFINISHED)
     try:
@@ -78,7 +81,7 @@ def _read_possible_users(
     yield from reversal.deleted.values()
     yield from (versions.request for versions in reversal.updates.values())
     names = {parts_of(key)[2].encode() for key in reversal.new}
-    kinds = set(map(kind_in_etcd, REFERRING_KINDS))
+    kinds = set(map(kind_in_etcd, (*REFERRING_KINDS, new_objects.INGRESS)))
     for key, place in now.live.items():
         kind = kind_of(key)
         if (kind not in kinds and "." not in kind) or key in skipped or key in reversal.updates:

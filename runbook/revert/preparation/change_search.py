@@ -22,13 +22,15 @@ from runbook.revert.changes.change import Change
 from runbook.revert.changes.choice import ChosenChanges, choose_changes
 from runbook.revert.changes.related import RelatedChange
 from runbook.revert.changes.values import use_keys_of_hosts
+from runbook.revert.deletions.selection import content_filter, definition_key, list_namespace_keys
 from runbook.revert.preparation.backup_search import Backups, with_access
 from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.revert.preparation.found_objects import FoundObjects
 from runbook.revert.preparation.search import find_earlier_state
 from runbook.revert.view.history_changes import describe_author, describe_change
-from runbook.snapshots.etcd_files.format.object_names import is_in_namespace, matches
+from runbook.snapshots.etcd_files.format.object_names import matches
 from runbook.snapshots.etcd_files.objects.index import label
+from runbook.snapshots.etcd_files.objects.order import DEFINITIONS
 from runbook.snapshots.members.recovery.change_log import ChangeLog, WindowTooShort
 
 type Decide = Callable[[RelatedChange], bool]
@@ -121,12 +123,9 @@ class ChangeSearch:
     def _is_selected(self, change: Change) -> bool:
         """Return True unless OBJECT and -n exclude all of the change's objects."""
         names = [parse_object(entry.target) for entry in self._entries]
-        namespaces = [name.name.encode() for name in names if name.built_in_kind == "namespaces"]
-        return any(
-            any(matches(name, write.key) for name in names)
-            or any(is_in_namespace(namespace, write.key) for namespace in namespaces)
-            for write in change.writes
-        )
+        definitions = [definition_key(name.name) for name in names if name.built_in_kind == DEFINITIONS]
+        is_content = content_filter([*definitions, *list_namespace_keys(names)])
+        return any(is_content(write.key) or any(matches(name, write.key) for name in names) for write in change.writes)
 
     def _find_objects(self, log: ChangeLog, changes: Sequence[Change]) -> FoundObjects | Refused:
         """Return the objects that these changes have written, or the reason why there are none to revert."""

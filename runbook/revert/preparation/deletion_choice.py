@@ -171,8 +171,13 @@ class DeletionChooser:
                 f"{approved_copy.path} is gone, and {entry.target} now means other objects", reference="undelete-copy"
             )
         self._save_copy(selected)
-        if selected is not candidates[0]:
-            self._require_same_content(entry, selected, candidates[0])
+        latest = candidates[0]
+        if not (from_source or entry.source) and (in_backups := self._find_later_deletion(entry, latest)):
+            entry_for_backups, latest = in_backups
+            if not selected.is_awaited:
+                return self._choose_for_entry(entry_for_backups, None)
+        if selected is not latest:
+            self._require_same_content(entry, selected, latest)
         if self._save_copies:
             with selected.copy.recording() as record:
                 record.plan = str(self._plan.file.absolute())
@@ -181,10 +186,33 @@ class DeletionChooser:
         notes = [self._source_note(entry, selected), *(ParcelNote(**note) for note in selected.deletion.metadata.notes)]
         if selected.deletion.metadata.late:
             notes.append(_late_writes_note(selected))
+        if selected.name in selected.record.settled and not from_source:
+            notes.append(_earlier_deletion_note(entry))
         if selected.deletion.parcel:
             notes.append(migrations.describe_bare_parcel())
         alternatives = [candidate for candidate in candidates if candidate is not selected]
         return _Choice(entry, selected, alternatives, notes, is_only_in_saved_copy=selected.copy not in from_source)
+
+    def _find_later_deletion(
+        self, entry: Undelete, saved: DeletionCandidate
+    ) -> tuple[Undelete, DeletionCandidate] | None:
+        """Return a later version from the backups, with its entry. etcd may have forgotten a second deletion."""
+        if not (self._backups and self._sources.is_absent(entry)):
+            return None
+        try:
+            found = self._backups.find_deleted(entry)
+        except FinalRefusal as error:
+            self._sources.warn(error.message)
+            return None
+        if not found:
+            return None
+        (deletion,) = self._sources.find_deletions(found)
+        if deletion.metadata.revision <= saved.deletion.metadata.revision:
+            return None
+        return found, self._build_candidate(found, self._name_copy(deletion), deletion)
+
+    def _name_copy(self, deletion: Deletion) -> KeptCopy:
+        return KeptCopy.with_name(f"{self._plan.name}-{deletion.id}")
 
     def _require_same_content(self, entry: Undelete, awaited: DeletionCandidate, latest: DeletionCandidate) -> None:
         """Raise FinalRefusal if the copy that an earlier command has saved differs from the latest deletion.
@@ -226,7 +254,7 @@ class DeletionChooser:
         deletions_by_copy = {}
         for deletion in deletions:
             matching_copies = (copy for copy, saved in from_copies.items() if saved.id == deletion.id)
-            copy = next(matching_copies, KeptCopy.with_name(f"{self._plan.name}-{deletion.id}"))
+            copy = next(matching_copies, self._name_copy(deletion))
             is_saved_in_full = copy in from_copies and not deletion.has_more_than(from_copies[copy])
             deletions_by_copy[copy] = from_copies[copy] if is_saved_in_full else deletion
         return deletions_by_copy
@@ -398,6 +426,11 @@ def _saved_copies_note(choices: Sequence[_Choice]) -> ParcelNote:
     return ParcelNote(
         "kept", description, "if you mean a later deletion, name a backup that has it: --snapshot URL", names
     )
+
+
+def _earlier_deletion_note(entry: Undelete) -> ParcelNote:
+    saw = f"{entry.target} comes back as it was at an earlier deletion, so the changes since then are missing"
+    return ParcelNote(note_ids.BARE_BACKUP, saw, "make those changes again, or name a later backup with --snapshot")
 
 
 def _late_writes_note(selected: DeletionCandidate) -> ParcelNote:

@@ -26,7 +26,7 @@ from runbook.revert.mistakes.change_states import read_change
 from runbook.revert.mistakes.created_objects import choose_removals, describe_new_objects
 from runbook.revert.mistakes.lost_work import find_lineage
 from runbook.revert.mistakes.reversal import Reversal, ReversalFinder, States
-from runbook.revert.parcel import parcel
+from runbook.revert.parcel import parcel, roles
 from runbook.revert.parcel.item import id_of
 from runbook.revert.parcel.parcel import ParcelNote
 from runbook.revert.parcel.references import list_references
@@ -64,7 +64,9 @@ class RevertReader:
     def read(self) -> FoundObjects:
         """Return the objects, and save them. Raises NoSuchState, another Refused, and UsageError."""
         with refusing_damage():
-            if named_copy := KeptCopy.from_source(self._entry.source):
+            # The source of a change has a moment, which a copy does not need, because it knows its revisions.
+            source = self._entry.source.partition("?")[0] if self._entry.revisions else self._entry.source
+            if named_copy := KeptCopy.from_source(source):
                 return self._select_from_copy(named_copy, self._read_copy(named_copy))
             try:
                 states, notes = self._open_change() if self._entry.revisions else self._open_states()
@@ -94,6 +96,7 @@ class RevertReader:
         packed = revert_packing.build_parcel(reversal, states, recorded, self._sources.keys, partial=is_partial)
 
         saved = build_copy(packed, reversal, states, read, recorded.keys)
+        is_whole = is_whole and not reversal.left_out.get(roles.UNREADABLE)
         saved.targets = [entry.target for entry in self._entries if is_whole]
         saved.through = through
         saved.notes = [asdict(note) for note in notes]

@@ -119,14 +119,6 @@ def test_joined_logs_have_the_writes_of_a_log_that_was_never_cut(logs):
     assert not logs.search.problems
 
 
-@pytest.mark.parametrize(
-    ("revision", "source"), [(220, "s3://store?latest&name=100"), (221, "s3://store?latest&name=220"), (341, "")]
-)
-def test_a_joined_log_knows_the_source_of_each_write(logs, revision, source):
-    (log,) = logs.open(since=THEN)
-    assert log.find_source(revision) == source
-
-
 def test_logs_stay_apart_where_writes_were_not_shipped(logs):
     logs.ends[SECOND] = 300
     earlier, later = logs.open(since=THEN)

@@ -289,3 +289,24 @@ def test_the_run_has_the_digest_of_its_plan_file(tmp_path, monkeypatch):
     undelete("ns/shop", "--yes")
     (file,) = tmp_path.glob("plans/*")
     assert digests == [prepare_run(planfile.load(file, repairs=True)).digest]
+
+
+def delete_blog_again(world):
+    """Give the namespace another life, which only the host's backup has."""
+    world.put(blog := make_object("Namespace", "blog"), make_object("Secret", "rotated", {"namespace": "blog"}))
+    world.backups[ON_HOST] = world.database()
+    world.delete(blog)
+    world.compact()
+
+
+def test_a_copy_that_was_brought_back_loses_to_a_later_version_in_the_backups(world, team_plan):
+    world.undelete(f"ns/blog, from: {ON_HOST}")
+    delete_blog_again(world)
+    _, sources = undelete_with_plan(team_plan, "ns/blog")
+    assert sources == [ON_HOST]
+
+
+def test_an_awaited_copy_and_a_later_version_in_the_backups_need_a_choice(world, team_plan):
+    world.save(f"ns/blog, from: {ON_HOST}")
+    delete_blog_again(world)
+    assert undelete_with_plan(team_plan, "ns/blog", "--yes")[0]["reference"] == "deleted-twice"

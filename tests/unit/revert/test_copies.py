@@ -408,3 +408,10 @@ def test_a_limit_waits_for_a_claim_that_was_named_beside_it(world):
     world.save("pvc/shop/data", "limitrange/shop/max")
     first, second = parcel.read_items(world.plan.deleted_objects)
     assert (first.over_limit, second.wave) == (True, Wave.CLAIM_LIMITS)
+
+
+def test_a_copy_that_was_brought_back_once_leaves_a_task_the_second_time(lost):
+    lost.undelete("ns/shop")
+    lost.delete(SHOP)
+    lost.compact()
+    assert lost.undelete("ns/shop")["bare-backup"].data["task"]

@@ -417,3 +417,19 @@ def test_only_the_refusals_of_a_gate_that_is_deleted_first_are_excused(gate, err
     target = cluster_objects.host_of(PLAN, RunInputs())
     refused = rehearsal._find_refused_by_others("replace", requests, NewGates([gate]), refuse, target)
     assert [name.name for name in refused] == ["b"]
+
+
+def test_the_server_of_a_new_webhook_stays_if_the_webhook_is_not_selected(shop):
+    revisions = make_change(shop, make_object("Service", "guard"), make_webhook())
+    packed = revert(shop, revisions, "namespace/shop")
+    assert list_removed(packed) == set()
+    assert Stay.WEBHOOK_STAYS.value[0] in find_new_note(packed, "guard").saw
+
+
+def test_the_service_and_the_certificate_of_a_later_ingress_stay(shop):
+    revisions = make_change(shop, *(make_object(kind, "front") for kind in ("Service", "Secret", "ServiceAccount")))
+    rule = {"http": {"paths": [{"backend": {"service": {"name": "front"}}}]}}
+    ingress = make_object("Ingress", "public", spec={"rules": [rule], "tls": [{"secretName": "front"}]})
+    ingress["apiVersion"] = "networking.k8s.io/v1"
+    shop.writes.append((len(shop.writes) + 2, b"/registry/ingress/shop/public", json.dumps(ingress).encode()))
+    assert [item.id.kind for item in parcel.read_removed_items(revert(shop, revisions))] == ["ServiceAccount"]

@@ -149,3 +149,39 @@ def test_history_lists_the_objects_also_if_no_source_has_the_earlier_state(chang
     shown = show_change(changes.sync)
     assert shown["objects"]
     assert shown["changed"] is None
+
+
+def test_a_saved_copy_can_be_named_as_the_source_of_its_change(changes, world, tmp_path):
+    words = (changes.sync, "--keep", changes.deletion)
+    write_plan(*words)
+    (copy,) = tmp_path.glob("deleted/*")
+    world.compact()
+    done = write_plan(*words, "--force", f"--snapshot={copy}")
+    assert done.exit_code == 0, done.output
+    assert list_planned_work(tmp_path) == ONLY_THE_SYNC
+
+
+def test_history_saves_a_change_that_has_only_created_an_object(shop, monkeypatch, tmp_path):  # noqa: F811
+    monkeypatch.chdir(tmp_path)
+    log = MadeLog(revision=mark_revision(shop) - 2)
+    number = log.write("configmaps/shop/extra", "argocd")
+    put(shop, "extra", value="new")
+    use_log(monkeypatch, log)
+    assert show_change(str(number))["changed"] == []
+    shop.compact()
+    assert write_plan(str(number)).exit_code == 0
+
+
+def test_a_copy_without_an_unreadable_object_does_not_stand_for_the_whole_change(shop, monkeypatch, tmp_path):  # noqa: F811
+    monkeypatch.chdir(tmp_path)
+    shop.put(make_object("Secret", "db", stored=b"k8s:enc:aescbc:v1:gone:old"))
+    log = MadeLog(revision=mark_revision(shop) - 2)
+    number = log.write("configmaps/shop/prices", "argocd")
+    log.write("secrets/shop/db", "argocd")
+    put(shop, "prices", value="bad", other="old")
+    shop.put(make_object("Secret", "db", stored=b"k8s:enc:aescbc:v1:gone:new"))
+    del shop.live[b"/registry/secrets/shop/db"]  # the API server cannot read it either
+    use_log(monkeypatch, log)
+    assert show_change(str(number))["why_no_fields"] is None
+    shop.compact()
+    assert write_plan(str(number)).exit_code == 3

@@ -76,10 +76,6 @@ class ChangeLog:
         """How far back the log reaches."""
         return self.restore.at if self.restore else self.first_time
 
-    def find_source(self, revision: int) -> str:
-        """Return the source whose log has the write with this revision; "" if that is the members' present log."""
-        return next((part for part in self.parts[::-1] if 0 < part.first_revision <= revision), self.parts[0]).source
-
     def with_earlier(self, earlier: ChangeLog) -> ChangeLog:
         """Return one log that begins with the writes of another. The caller must close its ``writes``."""
         return replace(
