@@ -82,7 +82,10 @@ if [ ! -e "$dir/$manifest_name" ] && [ ! -e "$dir/.$manifest_name.fenced" ]; the
     say service "$service $(timeout 3 systemctl is-active "$service" 2>&1 | head -n 1)"
   done
   {
-    for top in /etc/kubernetes/ /tmp/ /root/; do find_places "${top%/}" "$top*"; done | sed -n 's|^/.*|&/etcd.yaml|p'
+    for top in /etc/kubernetes/ /tmp/ /root/; do find_places "${top%/}" "$top*"; done |
+      while IFS= read -r place; do
+        case $place in /*) printf '%s\n' "$place/etcd.yaml" ;; esac
+      done
     printf '%s\n' "$(only_etcd_manifest /etc/kubernetes)"
   } | while IFS= read -r f; do
     [ -f "$f" ] && [ ! -L "$f" ] || continue

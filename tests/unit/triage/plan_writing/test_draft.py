@@ -17,6 +17,7 @@ from runbook.hosts.programs.member_database import StoredMember
 from runbook.plan.file.problems import PlanErrors
 from runbook.plan.plan import ApiServer
 from runbook.plan.step import Command, Result
+from runbook.snapshots.sources.copies.search import SEARCH_SCRIPT
 from runbook.triage.plan_writing.draft import PUT_BACK_SCRIPT
 from runbook.triage.plan_writing.validation import is_same_machine, make_draft
 from tests.support.discovered_hosts import (
@@ -146,7 +147,10 @@ def test_questions_about_the_whole_cluster_go_to_only_one_host() -> None:
     last = [w for asked in hosts.rounds for commands in asked.values() for c in commands for w in c.unmasked_argv()]
     assert len([w for w in last if w.endswith(("/secrets/", "/kubeadm-config"))]) == 2
     assert not any(c.changes for round_ in hosts.rounds for commands in round_.values() for c in commands)
-    assert max(c.timeout for round_ in hosts.rounds for commands in round_.values() for c in commands) <= 20
+    asked = [command for round_ in hosts.rounds for commands in round_.values() for command in commands]
+    # Only the search for copies may take longer, because it must outlast its waits for hung mounts.
+    assert max(command.timeout for command in asked if SEARCH_SCRIPT not in command.argv) <= 20
+    assert max(command.timeout for command in asked) <= 60
 
 
 @pytest.mark.parametrize(
