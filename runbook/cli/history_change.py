@@ -38,15 +38,16 @@ def show_change(
         "why_no_fields": objects.message if isinstance(objects, Refused) else None,
         "next": [command.command],
     }
-    lines = [*_format_details(inspected), "", "To undo this change, type:", *Screen.current().commands([command])]
+    lines = [*_format_details(inspected), "To undo this change, type:", *Screen.current().commands([command])]
     show(document, visible("\n".join(lines)), output)
 
 
 def _format_details(inspected: InspectedChanges) -> Iterator[str]:
     yield from format_change(inspected.changes[0])
+    yield ""
     if isinstance(inspected.objects, Refused):
-        yield from Screen.current().wrap(f"The changed fields are not shown: {inspected.objects.message}")
-    elif fields := reverted_fields.format_fields(inspected.objects.parcel):
-        yield from ("", "A revert would change these fields, from now to afterwards:", *fields)
+        yield from (*Screen.current().wrap(f"The changed fields are not shown: {inspected.objects.message}"), "")
+    else:
+        yield from reverted_fields.format_parcel(inspected.objects.parcel)
     for related in inspected.related:
-        yield from ("", *format_related(related))
+        yield from (*format_related(related), "")

@@ -23,7 +23,7 @@ from runbook.operate.finish import close_expired_runs
 from runbook.plan.file import load as planfile
 from runbook.plan.file.builder import naming_timeout_option
 from runbook.plan.login_options import LoginOptions
-from runbook.plan.plan import Snapshot
+from runbook.plan.plan import RestorePlan, Snapshot
 from runbook.plan.repairs import Undelete
 from runbook.revert.preparation.backup_search import Backups
 from runbook.revert.preparation.deleted_objects import open_sources
@@ -31,6 +31,7 @@ from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.revert.preparation.found_objects import FoundObjects
 from runbook.triage.plan_writing import output_file, repair_writer
 from runbook.triage.plan_writing.init import InitRequest, parse_login
+from runbook.triage.plan_writing.plan_writer import PLACEHOLDER
 from runbook.triage.plan_writing.surveying import describe_missed_backups
 
 _FILE = click.Path(path_type=Path)
@@ -126,7 +127,13 @@ def open_cluster(request: InitRequest) -> Iterator[Cluster]:
     with process.interrupt_on_signals(), origin.opening_backups() if origin else contextlib.nullcontext():
         # in another thread, because no store is reached from a lab's network
         draft = run_in_thread(lambda: repair_writer.draft_undelete(request)).result()
-        yield Cluster(draft, origin.plan.snapshot if origin else None, request.out or _choose_plan_path(request.verb))
+        planned = origin.plan.snapshot if origin and _names_source(origin.plan) else None
+        yield Cluster(draft, planned, request.out or _choose_plan_path(request.verb))
+
+
+def _names_source(plan: RestorePlan) -> bool:
+    """Return False if the plan leaves its source to --snapshot, or still has the placeholder of `init`."""
+    return not (plan.snapshot_option or plan.snapshot.source.endswith(PLACEHOLDER))
 
 
 def _choose_plan_path(verb: str) -> Path:

@@ -17,10 +17,15 @@ def format_differences(plan: Plan) -> list[str]:
     """Return each object that a revert creates or deletes, and each field that it changes."""
     if not cluster_objects.revert_entries(plan):
         return []
+    return format_parcel(plan.deleted_objects)
+
+
+def format_parcel(packed: bytes) -> list[str]:
+    """Return the lines of :func:`format_differences` for a revert's objects."""
     lines = [
-        *(f"+ {item.id}" for item in parcel.read_items(plan.deleted_objects)),
-        *(f"- {item.id}" for item in parcel.read_removed_items(plan.deleted_objects)),
-        *format_fields(plan.deleted_objects),
+        *(f"+ {item.id}" for item in parcel.read_items(packed)),
+        *(f"- {item.id}" for item in parcel.read_removed_items(packed)),
+        *format_fields(packed),
     ]
     heading = "WHAT THE REVERT CHANGES, from now to afterwards (+ is created if it is missing, - is deleted)"
     return [heading, *map(visible, lines), ""] if lines else []

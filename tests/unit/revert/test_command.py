@@ -22,6 +22,7 @@ from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.snapshots.members.recovery.rebuild import open_database
 from runbook.snapshots.sources.copies.in_store import STRANGE_OWNER
 from runbook.snapshots.sources.copies.search import Hit, Listing
+from runbook.triage.plan_writing.plan_writer import PLACEHOLDER
 from tests.support.deleted_shop import SHOP, make_object
 from tests.support.driver.in_process import invoke
 from tests.support.snapshot_file import keyspace, snapshot
@@ -310,3 +311,16 @@ def test_an_awaited_copy_and_a_later_version_in_the_backups_need_a_choice(world,
     world.save(f"ns/blog, from: {ON_HOST}")
     delete_blog_again(world)
     assert undelete_with_plan(team_plan, "ns/blog", "--yes")[0]["reference"] == "deleted-twice"
+
+
+@pytest.mark.parametrize("source", [{}, {"snapshot": {"from": PLACEHOLDER}}], ids=["no key", "init's placeholder"])
+def test_a_plan_without_a_source_does_not_hide_the_backups_on_the_hosts(team_plan, source):
+    plan = json.loads(team_plan.read_text())
+    plan["spec"] = {"nodes": plan["spec"]["nodes"], **source}
+    team_plan.write_text(json.dumps(plan))
+    with pytest.MonkeyPatch.context() as patch:
+        opened = []
+        open_history = DeletionSources.open_history
+        patch.setattr(DeletionSources, "open_history", lambda *words: opened.append(words[1]) or open_history(*words))
+        assert undelete_with_plan(team_plan, "ns/blog")[1] == [ON_HOST]
+    assert not [source for source in opened if source.startswith("file://")]

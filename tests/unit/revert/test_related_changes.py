@@ -163,11 +163,11 @@ def test_a_saved_copy_can_be_named_as_the_source_of_its_change(changes, world, t
 
 def test_history_saves_a_change_that_has_only_created_an_object(shop, monkeypatch, tmp_path):  # noqa: F811
     monkeypatch.chdir(tmp_path)
-    log = MadeLog(revision=mark_revision(shop) - 2)
+    log = MadeLog(revision=mark_revision(shop) - 1)
     number = log.write("configmaps/shop/extra", "argocd")
     put(shop, "extra", value="new")
     use_log(monkeypatch, log)
-    assert show_change(str(number))["changed"] == []
+    assert "- configmap/shop/extra" in invoke("history", "--change", str(number), "--host=cp1").stdout
     shop.compact()
     assert write_plan(str(number)).exit_code == 0
 
@@ -175,7 +175,7 @@ def test_history_saves_a_change_that_has_only_created_an_object(shop, monkeypatc
 def test_a_copy_without_an_unreadable_object_does_not_stand_for_the_whole_change(shop, monkeypatch, tmp_path):  # noqa: F811
     monkeypatch.chdir(tmp_path)
     shop.put(make_object("Secret", "db", stored=b"k8s:enc:aescbc:v1:gone:old"))
-    log = MadeLog(revision=mark_revision(shop) - 2)
+    log = MadeLog(revision=mark_revision(shop) - 1)
     number = log.write("configmaps/shop/prices", "argocd")
     log.write("secrets/shop/db", "argocd")
     put(shop, "prices", value="bad", other="old")
