@@ -4,6 +4,7 @@ import contextlib
 import time
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import cached_property
 from typing import NamedTuple
@@ -172,10 +173,10 @@ class DeletionChooser:
             )
         self._save_copy(selected)
         latest = candidates[0]
-        if not (from_source or entry.source) and (in_backups := self._find_later_deletion(entry, latest)):
-            entry_for_backups, latest = in_backups
-            if not selected.is_awaited:
-                return self._choose_for_entry(entry_for_backups, None)
+        if not (from_source or entry.source) and (later := self._find_later_deletion(entry, latest)):
+            later_entry, latest = later
+            if not (selected.is_awaited or latest.deletion.metadata.is_recent):
+                return self._choose_for_entry(later_entry, None)
         if selected is not latest:
             self._require_same_content(entry, selected, latest)
         if self._save_copies:
@@ -196,7 +197,15 @@ class DeletionChooser:
     def _find_later_deletion(
         self, entry: Undelete, saved: DeletionCandidate
     ) -> tuple[Undelete, DeletionCandidate] | None:
-        """Return a later version from the backups, with its entry. etcd may have forgotten a second deletion."""
+        """Return a later version than the saved one, with the entry that takes it.
+
+        A namespace that exists may have lost objects since, and etcd may have forgotten a second deletion.
+        """
+        if in_namespace := self._recent.find_in_namespace(entry):
+            copy, deletion = in_namespace
+            if not copy or deletion.metadata.revision <= saved.deletion.metadata.revision:
+                return None
+            return replace(entry, source=str(copy.path)), self._build_candidate(entry, copy, deletion)
         if not (self._backups and self._sources.is_absent(entry)):
             return None
         try:
@@ -226,8 +235,7 @@ class DeletionChooser:
             return
         self._save_copy(latest)
         raise FinalRefusal(
-            f"{entry.target} was deleted twice, with different contents, and an earlier command has not yet brought "
-            "the first version back",
+            f"{entry.target} has lost different contents twice, and an earlier command has saved the first version",
             reference="deleted-twice",
             meaning="runbook cannot know which version you want",
             next=[

@@ -50,21 +50,26 @@ class RecentDeletions:
                 ]
                 yield self._build_note(namespace, recent_deletion, other_keys, self._ensure_saved(recent_deletion))
 
-    def explain(self, error: Refused, entry: Undelete) -> Refused:
-        """Return the error; or a better one if the entry is a namespace that exists, and has lost objects."""
-        namespace = recent.namespace_in(entry.target) if isinstance(error, NotFound) and not entry.source else ""
+    def find_in_namespace(self, entry: Undelete) -> tuple[KeptCopy | None, Deletion] | None:
+        """Return the recent deletions with their copy, if the entry is a namespace that exists and has any."""
+        namespace = recent.namespace_in(entry.target)
         if not (namespace and self._sources.reader.current(f"/api/v1/namespaces/{namespace}")):
-            return error
+            return None
         try:
             recent_deletion = self._sources.find_recent_deletions(namespace, ())
         except Refused:
-            return error
+            return None
         if recent_deletion:
-            copy = self._ensure_saved(recent_deletion)
-        else:
-            copy, recent_deletion = next(self._saved_copies(recent.target(namespace)), (None, None))
-        if not recent_deletion:
+            return self._ensure_saved(recent_deletion), recent_deletion
+        return next(self._saved_copies(recent.target(namespace)), None)
+
+    def explain(self, error: Refused, entry: Undelete) -> Refused:
+        """Return the error; or a better one if the entry is a namespace that exists, and has lost objects."""
+        found = self.find_in_namespace(entry) if isinstance(error, NotFound) and not entry.source else None
+        if not found:
             return error
+        copy, recent_deletion = found
+        namespace = recent.namespace_in(entry.target)
         note = self._build_note(namespace, recent_deletion, recent_deletion.roots, copy)
         names = printable(list_briefly(note.names, 50))
         refusal = NamespaceExists(

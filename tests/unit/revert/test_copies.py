@@ -415,3 +415,14 @@ def test_a_copy_that_was_brought_back_once_leaves_a_task_the_second_time(lost):
     lost.delete(SHOP)
     lost.compact()
     assert lost.undelete("ns/shop")["bare-backup"].data["task"]
+
+
+@pytest.mark.parametrize(("version", "taken"), [("latest", "rotated"), ("earlier", "old")])
+def test_a_saved_namespace_does_not_hide_what_it_has_lost_since(world, version, taken):
+    world.put(SHOP, OLD)
+    world.backups["/backup.db"] = world.database()
+    world.save("ns/shop, from: /backup.db")
+    world.put({**OLD, "data": {"password": "rotated"}})
+    world.delete(OLD)
+    world.undelete(getattr(list_versions(world, "ns/shop"), version))
+    assert password(world) == taken
