@@ -10,8 +10,8 @@ from typing import Any, BinaryIO
 
 import click
 
+from runbook.plan.custom_step import STEP_POINTS
 from runbook.plan.durations import parse_age
-from runbook.plan.own_step import STEP_POINTS
 from runbook.plan.times import TIME_EXAMPLES, NotATime, parse_time
 lazy from runbook.cli import name_completion
 lazy from runbook.plan.file import snapshot_option

@@ -16,14 +16,14 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.options import IGNORE_CHECK, OUTPUT, PAUSE_AT, PLAN, SKIP_STEP, SNAPSHOT, WITHOUT, YES
 from runbook.cli.output import listener_for, show_result_without_run, show_run_result
 from runbook.cli.preview import show_preview
+from runbook.operate.custom_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.outcome import NoRunNeeded
-from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.planning import approval
 from runbook.operate.planning.prepare import PreparedRun, prepare_run
 from runbook.operate.registry import extension_of
 from runbook.operate.run import start_run
 from runbook.operate.selection import later_refusal
-from runbook.operate.view.preview.own_steps import format_announcement
+from runbook.operate.view.preview.custom_steps import format_announcement
 from runbook.plan.file import load as planfile
 from runbook.plan.file.builder import naming_timeout_option
 from runbook.plan.plan import Plan, RepairPlan

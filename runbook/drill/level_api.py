@@ -17,7 +17,7 @@ from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
 from runbook.hosts.programs.host_config import ETCD_PREFIX
 from runbook.lab.guest.jsonhttp import Client
 from runbook.plan.drill_plan import Drill
-from runbook.plan.plan import OwnCheck
+from runbook.plan.plan import CustomCheck
 from runbook.plan.time_limit import describe_limit
 from runbook.snapshots.etcd_files.objects.encryption import parse_providers
 from runbook.snapshots.sources.opening.opener import OpenedSnapshot
@@ -106,9 +106,9 @@ def run_level(sandbox: Sandbox, client: Client, drill: Drill, snapshot: OpenedSn
             status, _ = client.request("GET", _api_path(key))
             record.judge(name, status == 200, f"reading {name} gave HTTP {status}")
     _check_permissions(client, record)
-    for own_check in drill.checks:
+    for custom_check in drill.checks:
         folder = drill.file.absolute().parent if drill.file else Path.cwd()
-        _run_own_check(sandbox, own_check, folder, record)
+        _run_custom_check(sandbox, custom_check, folder, record)
 
 
 def _api_path(key: str) -> str:
@@ -133,7 +133,7 @@ def _check_permissions(client: Client, record: DrillRecord) -> None:
     record.judge("can-i", (scheduler, stranger) == (True, False), saw)
 
 
-def _run_own_check(sandbox: Sandbox, check: OwnCheck, folder: Path, record: DrillRecord) -> None:
+def _run_custom_check(sandbox: Sandbox, check: CustomCheck, folder: Path, record: DrillRecord) -> None:
     """Run a custom check in the sandbox, and record whether it has passed.
 
     The command's output is not recorded, because it may contain Secrets.

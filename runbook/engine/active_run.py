@@ -87,7 +87,7 @@ class ActiveRun:
     @property
     def built_in_steps(self) -> list[StepRun]:
         """The steps without the plan's own, which are never repeated, and not undone in their turn."""
-        return [step_run for step_run in self.steps if not step_run.step.is_own]
+        return [step_run for step_run in self.steps if not step_run.step.is_custom]
 
     def rebind(
         self, *, approved_plan: Plan | None = None, sha256: str | None = None, staged_snapshot: Snapshot | None = None
@@ -144,11 +144,11 @@ class ActiveRun:
     def claim_hosts(self, *, is_rollback: bool = False) -> None:
         """Lock earlier engines of this run out, and wait for their commands. Raises HostLocked, Halted.
 
-        The command of an own step is ended instead, if the step is skipped or the run goes back.
+        The command of a custom step is ended instead, if the step is skipped or the run goes back.
         """
-        for step_id, record in self.history.own_steps.items():
+        for step_id, record in self.history.custom_steps.items():
             if record.has_begun and (is_rollback or record.is_to_skip):
-                self.operation.end_own_command(self.procedure.step(step_id))
+                self.operation.end_custom_command(self.procedure.step(step_id))
         self.lock.claim()
         self._require_run_open(self.lock.nodes_without_run_dir)
 

@@ -114,18 +114,18 @@ class Engine(ActiveRun):
             step = current.step
             if current.is_finished:
                 continue
-            if step.is_own and worker_failures:
-                break  # own steps follow only a verification that has passed
+            if step.is_custom and worker_failures:
+                break  # custom steps follow only a verification that has passed
             self._look_before(current)
             if step.phase is Phase.OUTAGE:
                 self._stage_missing_edits()
             self._enter_phase(step.phase)
             self._prepare_for(step)
-            if step.is_own:
-                self._run_own_step(current)
+            if step.is_custom:
+                self._run_custom_step(current)
                 continue
             if step.phase is Phase.VERIFY and self.generation.data_to_restore == OLD_DATA:
-                undoing.undo_own_steps(self)
+                undoing.undo_custom_steps(self)
             if current.try_to_finish():
                 continue
             if step.on is not Scope.WORKERS:
@@ -176,9 +176,9 @@ class Engine(ActiveRun):
         except CannotPrepareRollback as obstacle:
             generations.abandon_and_refuse(self, obstacle.summary, obstacle.message, obstacle.next_steps)
 
-    def _run_own_step(self, current: StepRun) -> None:
-        """Run one of the plan's own steps. A pause or a failure halts the run, and undoes nothing."""
-        record = self.history.own_steps[current.step.id()]
+    def _run_custom_step(self, current: StepRun) -> None:
+        """Run a custom step. A pause or a failure halts the run, and undoes nothing."""
+        record = self.history.custom_steps[current.step.id()]
         if record.is_to_skip:
             current.fire(Trigger.SKIP)
             return
@@ -381,7 +381,7 @@ class Engine(ActiveRun):
 
         preparation = list(takewhile(lambda step_run: step_run.step.phase is Phase.PREPARE, steps))
         undoing.undo_in_reverse(self, steps[len(preparation) :])
-        undoing.undo_own_steps(self)  # the old cluster runs again, and the hosts still have the run's directory
+        undoing.undo_custom_steps(self)  # the old cluster runs again, and the hosts still have the run's directory
         if reason != PREPARING_FAILED:
             self.operation.keep_last_snapshot()
         undoing.undo_in_reverse(self, preparation)
@@ -459,8 +459,10 @@ class Engine(ActiveRun):
 
     def _do_leftover_work(self, visit: Callable[[CatchUp], None]) -> None:
         """After the run's end, retry failed undos, and visit the absent nodes. A retry ends as its undos do."""
-        is_retry = any(record.can_retry_undo and not record.is_undo_over for record in self.history.own_steps.values())
-        undoing.retry_own_undos(self)
+        is_retry = any(
+            record.can_retry_undo and not record.is_undo_over for record in self.history.custom_steps.values()
+        )
+        undoing.retry_custom_undos(self)
         silent_nodes = self._visit_absent_nodes(visit)
         if not (is_retry and self.status is RunStatus.ROLLED_BACK):
             self._require_all_answered(silent_nodes)

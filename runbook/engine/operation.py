@@ -67,10 +67,10 @@ class Operation(Protocol):
     def runner_for(self, step: Step) -> StepRunner:
         """Return what runs the step: the executor, unless it is one of the plan's own."""
 
-    def is_undo_owed(self, own_step: Step) -> bool:
-        """Return True if one of the plan's own steps has begun, and has an undo that has not ended."""
+    def is_undo_owed(self, custom_step: Step) -> bool:
+        """Return True if a custom step has begun, and has an undo that has not ended."""
 
-    def end_own_command(self, own_step: Step) -> None:
+    def end_custom_command(self, custom_step: Step) -> None:
         """End the step's ``run`` on each host on which an earlier engine may have left it running."""
 
     def wait_for_loss_count(self) -> None:

@@ -168,23 +168,23 @@ def _list_manual_commands(run: ActiveRun, current: StepRun) -> list[str]:
     return commands
 
 
-def retry_own_undos(run: ActiveRun) -> None:
+def retry_custom_undos(run: ActiveRun) -> None:
     """If the rollback has ended, run the undos that have failed once more. Raises HostLocked, Halted."""
     if run.status is RunStatus.ROLLED_BACK and run.history.can_retry_undos:
         run.lock.require_no_foreign_lock()
         run.claim_hosts()
-        undo_own_steps(run)
+        undo_custom_steps(run)
 
 
-def undo_own_steps(run: ActiveRun) -> None:
-    """Run the undo of each of the plan's own steps that began, in reverse order. One that fails is left to a person.
+def undo_custom_steps(run: ActiveRun) -> None:
+    """Run the undo of each custom step that began, in reverse order. One that fails is left to a person.
 
     Raises Halted if the end of an undo is unknown: the next one may depend on it.
     """
     for step in reversed(run.procedure.steps):
-        if not step.is_own or not run.operation.is_undo_owed(step):
+        if not step.is_custom or not run.operation.is_undo_owed(step):
             continue
-        current = StepRun(step, run.operation.runner_for(step), run.history.own_steps[step.id()].state)
+        current = StepRun(step, run.operation.runner_for(step), run.history.custom_steps[step.id()].state)
         current.try_to_undo()
         if run.operation.is_undo_owed(step):
             if run.status is RunStatus.ROLLED_BACK:

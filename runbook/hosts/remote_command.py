@@ -81,7 +81,7 @@ def log_result(host: str, action: Action, result: Result) -> None:
     """Log a command and its result, if somebody wants that; a failed change always, with the end of its output."""
     if not is_wanted() and (result.ok or (isinstance(action, Command) and not action.changes)):
         return
-    if not result.ok and isinstance(action, Command) and action.on_output:  # an own step may print anything
+    if not result.ok and isinstance(action, Command) and action.on_output:  # a custom step may print anything
         result = replace(result, err=make_safe(result.err))
     if isinstance(action, Command) and action.secret_output:
         result = replace(result, out="")

@@ -232,7 +232,7 @@ def _guard_arguments(run_dir: str, run_id: str, claim: Claim, abandoned_keys: Se
 
 
 def tail_bytes_of(command: Command) -> int:
-    """Return how much of a changing command's output is sent back. That of an own step is bounded, and comes whole."""
+    """Return how much of a changing command's output is sent back. A custom step's is bounded, and comes whole."""
     return 3 * KEPT_BYTES if command.on_output else TAIL_BYTES
 
 

@@ -16,7 +16,7 @@ from runbook.engine.runs import directory as runs
 from runbook.engine.runs.journal import Journal
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate import preconditions
-from runbook.operate.advice import explanation, own_steps
+from runbook.operate.advice import custom_steps, explanation
 from runbook.operate.approved_plan import load_plan_and_inputs
 from runbook.operate.before_the_run import had_no_data, has_no_way_back
 from runbook.operate.consent.prompt import name_cluster_and_run
@@ -166,7 +166,7 @@ def _list_notices(history: RunHistory, options: FinishOptions) -> list[str]:
     """Return what the responder should know about the run and its files, also with ``--yes``."""
     if history.closed:
         return explanation.describe_kept_paths(history) if options.discard_kept else []
-    notices = [own_steps.describe_never_run(history)]
+    notices = [custom_steps.describe_never_run(history)]
     if kept_snapshot := explanation.describe_kept_snapshot(history):
         notices.append(f"warning: this removes what may be the only copy. {kept_snapshot}")
     notices += only_copies.describe_lost_objects(history)

@@ -15,11 +15,11 @@ from runbook.operate.consent import newer_writes, revival
 from runbook.operate.consent.checking import RunChecks, record_findings
 from runbook.operate.consent.guard import Guard
 from runbook.operate.consent.prompt import Consent
+from runbook.operate.custom_steps.step_runner import CustomStepRunner
 from runbook.operate.edits import RunEdits, choose_from_hosts
 from runbook.operate.forks.recording import ForkRecorder
 from runbook.operate.late_rollback.rollback_data import RollbackData
 from runbook.operate.nodes import changed_manifests, workers
-from runbook.operate.own_steps.step_runner import OwnStepRunner
 from runbook.operate.planning.digest import digest_of
 from runbook.operate.snapshots import approved_data, last_copy
 from runbook.operate.snapshots.node_copy import relay_uploads
@@ -36,7 +36,7 @@ from runbook.plan.states import NOT_BEGUN, HostAnswers, answers_other_than_yes
 from runbook.plan.step import Action, Command, Effect, Phase, Result, Step, Target
 from runbook.plan.workers import workers_beyond_limit
 from runbook.restore.checks.preflight.snapshot_integrity import snapshot_sha256_from
-from runbook.restore.own_steps import PlanStep
+from runbook.restore.custom_steps import PlanStep
 from runbook.snapshots.comparison.protection.transactions import PackedEdits
 
 
@@ -137,20 +137,20 @@ class EtcdOperation(Operation):
 
     def runner_for(self, step: Step) -> StepRunner:
         if isinstance(step, PlanStep):
-            return OwnStepRunner(self.active_run, step, self.run_local_command)
+            return CustomStepRunner(self.active_run, step, self.run_local_command)
         return self.active_run.executor
 
-    def is_undo_owed(self, own_step: Step) -> bool:
-        runner = self.runner_for(own_step)
-        return isinstance(runner, OwnStepRunner) and runner.is_undo_owed
+    def is_undo_owed(self, custom_step: Step) -> bool:
+        runner = self.runner_for(custom_step)
+        return isinstance(runner, CustomStepRunner) and runner.is_undo_owed
 
-    def end_own_command(self, own_step: Step) -> None:
-        runner = self.runner_for(own_step)
-        if isinstance(runner, OwnStepRunner):
+    def end_custom_command(self, custom_step: Step) -> None:
+        runner = self.runner_for(custom_step)
+        if isinstance(runner, CustomStepRunner):
             runner.end_command()
 
     def run_local_command(self, command: Command, directory: Path) -> Result:
-        """Run an own step's command on this machine."""
+        """Run a custom step's command on this machine."""
         return run_locally(command, directory)
 
     def wait_for_loss_count(self) -> None:

@@ -9,7 +9,7 @@ from runbook.plan.edits import EDITS_TO_BE_CHOSEN
 from runbook.plan.plan import Plan, RestorePlan
 from runbook.plan.step import Action, Command, Effect, Probe, RunInputs, Step, Target
 from runbook.plan.workers import MAX_PARALLEL_WORKERS
-from runbook.restore.own_steps import PlanStep
+from runbook.restore.custom_steps import PlanStep
 
 if TYPE_CHECKING:
     from runbook.plan.check import Check

@@ -12,13 +12,13 @@ from runbook.base.errors import UsageError
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.extension import Extension, RepairExtension, Wording
 from runbook.plan.check import Check
+from runbook.plan.custom_step import list_custom_steps, parse_listed_steps
 from runbook.plan.edits import PROTECTS
-from runbook.plan.own_step import list_own_steps, parse_listed_steps
 from runbook.plan.plan import Plan, RestorePlan
 from runbook.plan.procedure import Procedure
 from runbook.plan.repair import Repair
 from runbook.plan.repairs import RevertManifests, Undelete, repairs_in_header
-from runbook.restore.own_steps import with_own_steps
+from runbook.restore.custom_steps import with_custom_steps
 from runbook.restore.procedure import FRESH_HOSTS_NAME, NEW_ADDRESSES_NAME, PROCEDURE, WITH_UNITS
 from runbook.restore.steps.protect import with_edit_steps
 lazy from runbook.restore.fresh_hosts.procedure import ON_FRESH_HOSTS
@@ -57,7 +57,7 @@ def procedure_for_plan(plan: Plan, absent: Collection[str] = ()) -> Procedure:
     else:
         restore = RESTORE
     if plan.steps:
-        restore = with_own_steps(restore, list_own_steps(plan.steps))
+        restore = with_custom_steps(restore, list_custom_steps(plan.steps))
     if isinstance(plan, RestorePlan) and plan.protect:
         restore = with_edit_steps(restore)
     return _repair_procedure(plan.repair, present, plan.is_stacked) if plan.repair else restore
@@ -67,8 +67,8 @@ def procedure_of_run(header: Mapping[str, Any]) -> Procedure:
     """Return the procedure that the first line of a journal names; a restore's if it names none. Raises UsageError."""
     repairs = repairs_in_header(header)
     restore = _restore_named(header.get("procedure"))
-    if own_steps := parse_listed_steps(header):
-        restore = with_own_steps(restore, own_steps)
+    if custom_steps := parse_listed_steps(header):
+        restore = with_custom_steps(restore, custom_steps)
     if header.get(PROTECTS):
         restore = with_edit_steps(restore)
     stacked = not (header.get("api_hosts") or header.get("etcd_unit"))

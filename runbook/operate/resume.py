@@ -18,23 +18,23 @@ from runbook.operate.advice.ignored_checks import OPTION, require_ignorable
 from runbook.operate.approved_plan import load_plan_and_inputs, try_load_plan
 from runbook.operate.consent.assessment import ask_before_continuing
 from runbook.operate.consent.prompt import Consent
-from runbook.operate.nodes import changed_manifests
-from runbook.operate.operation import ResponderChoices
-from runbook.operate.outcome import Finished, NothingToDo, Outcome
-from runbook.operate.own_steps import script_directory
-from runbook.operate.own_steps.step_options import (
+from runbook.operate.custom_steps import script_directory
+from runbook.operate.custom_steps.step_options import (
     require_points_ahead,
     require_step_edits_allowed,
     resolve_skipped_steps,
 )
+from runbook.operate.nodes import changed_manifests
+from runbook.operate.operation import ResponderChoices
+from runbook.operate.outcome import Finished, NothingToDo, Outcome
 from runbook.operate.registry import extension_of, procedure_of_run
 from runbook.operate.replay import replay, replay_run
 from runbook.operate.saved_settings import apply_settings_file, save_settings
 from runbook.operate.session import Session, open_engine
 from runbook.operate.snapshots.run_supply import SnapshotSupply
 from runbook.operate.view.progress.listener import ProgressView
+from runbook.plan.custom_step import SKIPPED_STEPS
 from runbook.plan.events import Event
-from runbook.plan.own_step import SKIPPED_STEPS
 from runbook.plan.plan import Plan
 from runbook.plan.step import RunInputs, Silences
 
@@ -51,7 +51,7 @@ class ResumeOptions:
     approve_local: str = ""
     """The digest of an adopted run's local commands, which run from now on."""
     skipped_steps: Sequence[str] = ()
-    """Names of the plan's own steps to leave out."""
+    """Names of the custom steps to leave out."""
     pause_at: Sequence[str] = ()
     """Points at which to add a pause."""
     ignored_checks: Sequence[str] = ()

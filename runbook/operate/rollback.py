@@ -16,16 +16,16 @@ from runbook.engine.runs.journal import Journal
 from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.programs.cluster_api import clusters_in_findings
 from runbook.operate import preconditions
-from runbook.operate.advice import own_steps
+from runbook.operate.advice import custom_steps
 from runbook.operate.advice.ignored_checks import OPTION, require_ignorable
 from runbook.operate.approved_plan import load_plan_and_inputs
 from runbook.operate.consent.assessment import ask_before_continuing, connect_and_assess
 from runbook.operate.consent.discarded_writes import assess_rollback
 from runbook.operate.consent.prompt import Assessment, Consent, name_cluster_and_run
+from runbook.operate.custom_steps import script_directory
 from runbook.operate.nodes import changed_manifests
 from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
-from runbook.operate.own_steps import script_directory
 from runbook.operate.replay import replay
 from runbook.operate.session import Session, open_engine
 from runbook.operate.view.progress.listener import ProgressView
@@ -202,12 +202,12 @@ def _list_warnings(run: runs.Run, history: RunHistory, options: RollbackOptions)
         f"{cluster_api.DANGER}; {cluster_api.advise_pausing(cluster, restores=not history.repairs)}"
         for cluster in clusters_in_findings(history.findings)
     ]
-    may_skip_undos = bool(history.own_steps) and not options.approve_local
+    may_skip_undos = bool(history.custom_steps) and not options.approve_local
     if options.data_to_restore == RESTORED_DATA:
-        warnings.append(own_steps.describe_not_repeated(history))
+        warnings.append(custom_steps.describe_not_repeated(history))
     elif may_skip_undos:
         plan, _ = load_plan_and_inputs(run, history)
-        warnings.append(own_steps.describe_unapproved_undos(history, plan))
+        warnings.append(custom_steps.describe_unapproved_undos(history, plan))
     return [warning for warning in warnings if warning]
 
 

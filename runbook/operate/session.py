@@ -39,9 +39,9 @@ from runbook.operate.advice import findings, next_steps
 from runbook.operate.advice.engine_advice import EngineAdvice
 from runbook.operate.advice.past_checks import add_ways_past_checks
 from runbook.operate.advice.run_commands import new_run_command
+from runbook.operate.custom_steps.step_runner import report_custom_step_undos
 from runbook.operate.nodes.absent_hosts import declare_absent
 from runbook.operate.operation import EtcdOperation, ResponderChoices
-from runbook.operate.own_steps.step_runner import report_own_step_undos
 from runbook.operate.registry import extension_of, procedure_of_run
 from runbook.operate.replay import replay
 from runbook.operate.run_header import describe_this_build
@@ -111,7 +111,7 @@ def open_engine(
             directory = run.path if isinstance(connections, SshHosts) else None
             make_operation = partial(EtcdOperation, choices=choices, supply=supply, directory=directory)
             engine = Engine(context, plan, session.inputs, make_operation)
-            with report_own_step_undos(engine, session.command):
+            with report_custom_step_undos(engine, session.command):
                 yield engine
 
 

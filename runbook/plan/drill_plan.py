@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from runbook.plan.plan import OwnCheck, StoreLocation
+from runbook.plan.plan import CustomCheck, StoreLocation
 
 LEVELS = ("data", "api", "cluster")
 """Each level includes the levels before it."""
@@ -50,7 +50,7 @@ class Drill:
     encryption_config: Path | None = None
     secrets: tuple[str, ...] = ()
     rbac: tuple[str, ...] = ()
-    checks: tuple[OwnCheck, ...] = ()
+    checks: tuple[CustomCheck, ...] = ()
     rto: float = 0.0
     rpo: float = 0.0
     evidence: str = ""

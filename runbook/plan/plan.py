@@ -13,10 +13,10 @@ from urllib.parse import urlsplit
 
 from runbook.base.ip_versions import with_port
 from runbook.plan.bundle import Bundle
+from runbook.plan.custom_step import CustomStep
 from runbook.plan.fork import NO_FORKS, Forks
 from runbook.plan.mirrored_pod import MirroredPod
 from runbook.plan.network_address import host_and_port, normalize_host
-from runbook.plan.own_step import OwnStep
 from runbook.plan.plan_keys import derived_from, key
 from runbook.plan.recovery_report import RecoveryReport
 from runbook.plan.repair import Repair
@@ -442,7 +442,7 @@ class Move:
 
 
 @dataclass(frozen=True)
-class OwnCheck:
+class CustomCheck:
     """A check defined in the plan. ``run`` is shell text. ``on``: ``local``, ``all`` or a node."""
 
     name: str
@@ -459,7 +459,7 @@ class Verify:
     pods: bool = True
     secrets: tuple[str, ...] = ()
     rbac: tuple[str, ...] = ()
-    checks: tuple[OwnCheck, ...] = ()
+    checks: tuple[CustomCheck, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -587,8 +587,8 @@ class Plan:
         return ""
 
     @property
-    def steps(self) -> tuple[OwnStep, ...]:
-        """The plan's own steps. Only a :class:`RestorePlan` has any."""
+    def steps(self) -> tuple[CustomStep, ...]:
+        """The custom steps. Only a :class:`RestorePlan` has any."""
         return ()
 
     @property
@@ -667,7 +667,7 @@ class RestorePlan(Plan):
     newer_copies: tuple[NewerCopy, ...] = field(default=(), metadata=key("spec.snapshot.newerCopies"))
     older_copies: tuple[NewerCopy, ...] = field(default=(), metadata=key("spec.snapshot.olderCopies"))
     readdress: tuple[Move, ...] = field(default=(), metadata=key("spec.restore.readdress"))
-    steps: tuple[OwnStep, ...] = ()
+    steps: tuple[CustomStep, ...] = ()
     endpoint: str = ""
     own_store: StoreLocation | None = field(default=None, compare=False)
     """``spec.snapshot.forkStore``, or else the store of the source that ``--snapshot`` has replaced."""

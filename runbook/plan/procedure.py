@@ -118,7 +118,7 @@ class Procedure:
         step = self.find_step(step_id)
         if step is None:
             return step_id
-        return step.title() if step.is_own else step.name()
+        return step.title() if step.is_custom else step.name()
 
     def list_idle_steps(self, plan: Plan) -> list[str]:
         """Return the IDs of the steps that have no work in this plan."""

@@ -54,7 +54,7 @@ class Scope(StrEnum):
     WITNESS = "witness"
     """A serving member, through which a repair talks to etcd. Any other one would do as well."""
     PLAN = "plan"
-    """One of the plan's own steps, which names its nodes, or the responder's machine."""
+    """A custom step, which names its nodes, or the responder's machine."""
 
 
 class Effect(Enum):
@@ -154,7 +154,7 @@ class Command:
     directory: str = "."
     """Where a command on the responder's machine starts. No digest covers it."""
     on_output: Callable[[str], object] | None = field(default=None, compare=False, repr=False)
-    """For a command of a plan's own step: gets the end of its output while it runs. A host then bounds that output."""
+    """For a command of a custom step: gets the end of its output while it runs. A host then bounds that output."""
     stop_file: str | None = None
     """Such a command is ended once this file, in the run's directory on its host, has the epoch of a later engine."""
 
@@ -527,8 +527,8 @@ class Step(ABC):
             raise TypeError(f"step {cls.__name__} has `undo_short`, but no undo(); add undo()")
 
     @property
-    def is_own(self) -> bool:
-        """True for one of the plan's own steps."""
+    def is_custom(self) -> bool:
+        """True for a custom step."""
         return self.on is Scope.PLAN
 
     def id(self) -> str:

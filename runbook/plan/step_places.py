@@ -1,17 +1,17 @@
-"""Where a plan's own step runs."""
+"""Where a custom step runs."""
 
 from collections.abc import Collection
 
-from runbook.plan.own_step import ALL, ANY, WORKERS, OwnStep
+from runbook.plan.custom_step import ALL, ANY, WORKERS, CustomStep
 from runbook.plan.plan import Plan
 
 
-def is_on(step: OwnStep, keyword: str, plan: Plan) -> bool:
+def is_on(step: CustomStep, keyword: str, plan: Plan) -> bool:
     """Return True if ``on`` is this keyword, and not a node of the same name."""
     return step.on == keyword and all(node.name != keyword for node in plan.nodes)
 
 
-def places_of(step: OwnStep, plan: Plan, absent: Collection[str] = ()) -> list[str]:
+def places_of(step: CustomStep, plan: Plan, absent: Collection[str] = ()) -> list[str]:
     """Return the names of the hosts that run the step, or ``local`` for the responder's machine."""
     if is_on(step, WORKERS, plan):
         return [worker.name for worker in plan.workers]

@@ -12,7 +12,7 @@ import pytest
 from runbook.control_plane.facts import peers
 from runbook.lab import Lab
 from runbook.plan.finding import Finding
-from runbook.plan.plan import Cluster, OwnCheck, Plan, Snapshot, Tools, Verify
+from runbook.plan.plan import Cluster, CustomCheck, Plan, Snapshot, Tools, Verify
 from runbook.restore.checks.preflight import host_locks
 from tests.lab.kit import mentions
 from tests.support import lab_checks as kit
@@ -244,9 +244,9 @@ def test_a_node_that_is_not_ready(lab: Lab, plan: Plan) -> None:
 def test_the_exit_code_of_a_custom_check_decides_its_result(lab: Lab, plan: Plan, tmp_path: Path) -> None:
     """Its text goes to a shell, here or there, and its exit code decides."""
     mine = (
-        OwnCheck("well", "all", "test -d /var/lib/etcd", within=0),
-        OwnCheck("here", "local", f"touch {tmp_path}/ran", within=0),
-        OwnCheck("wrong", "m2", "echo it is $((40 + 2)); exit 3", within=0),
+        CustomCheck("well", "all", "test -d /var/lib/etcd", within=0),
+        CustomCheck("here", "local", f"touch {tmp_path}/ran", within=0),
+        CustomCheck("wrong", "m2", "echo it is $((40 + 2)); exit 3", within=0),
     )
     found = asked(lab, replace(plan, verify=Verify(checks=mine)), "OwnChecks", group="verify")
     assert unexpected_findings(found) == {("OwnChecks", "m2", "blocks")}

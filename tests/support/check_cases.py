@@ -19,8 +19,8 @@ import yaml
 from runbook.base.shell import Script
 from runbook.control_plane.supervisors.static_pods import manifest_files
 from runbook.hosts.programs import certificate_files
+from runbook.plan.custom_step import CustomStep
 from runbook.plan.finding import Finding, reference_of_check
-from runbook.plan.own_step import OwnStep
 from runbook.plan.plan import Plan
 from runbook.plan.step import Command, Result, Target
 from tests.support.healthy_cluster import (
@@ -88,7 +88,7 @@ def read_case(path: Path) -> tuple[CheckCase, Plan]:
     """Read a case, and return it with its plan."""
     case = CheckCase(**yaml.safe_load(path.read_text()))
     plan = apply_changes(PLAN, case.plan)
-    return case, replace(plan, steps=tuple(OwnStep(**keys) for keys in plan.steps))
+    return case, replace(plan, steps=tuple(CustomStep(**keys) for keys in plan.steps))
 
 
 def mask_times(text: str) -> str:

@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 from runbook.base import terminal
+from tests.support.custom_steps_team import Team
 from tests.support.fake.takeover import reachable_by_address
-from tests.support.own_steps_team import Team
 
 FILE = "prod/plan.yaml"
 

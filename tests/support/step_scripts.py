@@ -4,7 +4,7 @@ from pathlib import Path
 from types import ModuleType
 
 from runbook.control_plane.supervisors.static_pods import scripts as pod_scripts
-from runbook.restore import own_steps
+from runbook.restore import custom_steps
 from runbook.restore import scripts as etcd_scripts
 
 HOMES: dict[str, ModuleType] = {
@@ -12,7 +12,7 @@ HOMES: dict[str, ModuleType] = {
     for module in (etcd_scripts, pod_scripts)
     for name in sorted({*vars(module), *(file.stem.upper() for file in Path(module.__path__[0]).glob("*.sh"))})
     if name.isupper() and isinstance(getattr(module, name), str)
-} | dict.fromkeys(("OWN_RUN", "OWN_UNDO"), own_steps)
+} | dict.fromkeys(("OWN_RUN", "OWN_UNDO"), custom_steps)
 
 
 def all_scripts() -> dict[str, str]:

@@ -66,10 +66,10 @@ from tests.integration.compat.releases import (
     RESUMABLE,
     SECOND,
     WITH_CHANGES,
+    WITH_CUSTOM_STEPS,
     WITH_FACTS,
     WITH_IGNORED_CHECKS,
     WITH_KEPT_SNAPSHOTS,
-    WITH_OWN_STEPS,
     WITH_REPAIRS,
     WITH_REVERTS,
     WITH_SPARE_KEYS,
@@ -80,7 +80,7 @@ from tests.support.store import FilledStore
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
 each_resumable = pytest.mark.parametrize("release", RESUMABLE, ids=str)
-each_with_own_steps = pytest.mark.parametrize("release", WITH_OWN_STEPS, ids=str)
+each_with_custom_steps = pytest.mark.parametrize("release", WITH_CUSTOM_STEPS, ids=str)
 each_with_reverts = pytest.mark.parametrize("release", WITH_REVERTS, ids=str)
 each_with_changes = pytest.mark.parametrize("release", WITH_CHANGES, ids=str)
 each_with_facts = pytest.mark.parametrize("release", WITH_FACTS, ids=str)
@@ -91,12 +91,12 @@ INCIDENTS = [
     (release, name) for release in WITH_FACTS for name in ("undelete", "reissue", "revert", "readdress", "fence")
 ]
 OTHER_RUNS += INCIDENTS
-OTHER_RUNS += [(release, "own-steps") for release in WITH_OWN_STEPS]
+OTHER_RUNS += [(release, "own-steps") for release in WITH_CUSTOM_STEPS]
 OTHER_RUNS += [(release, name) for release in WITH_REVERTS for name in ("object-revert", "edits")]
 OTHER_RUNS += [(release, name) for release in WITH_CHANGES for name in ("change-revert", "kept-data")]
 KILLED_REVERTS = [(release, "killed-revert") for release in WITH_REVERTS]
 KILLED_REVERTS += [(release, "killed-change-revert") for release in WITH_CHANGES]
-PAUSED = [(release, "paused") for release in WITH_OWN_STEPS]
+PAUSED = [(release, "paused") for release in WITH_CUSTOM_STEPS]
 KEPT_SNAPSHOTS = [(release, "kept-snapshot") for release in WITH_KEPT_SNAPSHOTS]
 # The keys of a status whose values must be what the release itself printed.
 STABLE_KEYS = (
@@ -192,7 +192,7 @@ def test_a_run_keeps_its_steps_and_its_plan(release, name, laptop):
     assert repairs.repairs_in_header(lines[0]) == plan.repair
 
 
-@each_with_own_steps
+@each_with_custom_steps
 @pytest.mark.parametrize(
     ("name", "outcomes"),
     [
@@ -223,7 +223,7 @@ def test_a_snapshot_that_a_rollback_kept_is_still_named(release, name, laptop):
     assert shown["remove"].endswith(f"runbook finish {run.id}")
 
 
-@each_with_own_steps
+@each_with_custom_steps
 def test_a_hold_forbids_pruning(release, laptop):
     """The listing recognizes the hold's file (it is not "foreign"), and nothing is pruned until it is removed."""
     store, _ = laptop.store(release, "hold")

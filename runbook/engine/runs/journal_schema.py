@@ -11,9 +11,9 @@ from typing import Any
 
 from runbook.base.untrusted import short_repr
 from runbook.engine.runs.signing import PUBLIC_KEY_FIELD, is_public_key
+from runbook.plan.custom_step import CUSTOM_STEPS, SKIPPED_STEPS, is_step_listing
 from runbook.plan.events import Event
 from runbook.plan.generation import OLD_DATA, RESTORED_DATA
-from runbook.plan.own_step import OWN_STEPS, SKIPPED_STEPS, is_step_listing
 from runbook.plan.repairs import is_repair_list
 from runbook.plan.run_status import RUN_STATES
 from runbook.plan.states import STEP_STATES
@@ -142,7 +142,7 @@ OPTIONAL_FIELDS: Mapping[str, TypeCheck] = frozendict(
         "left_out": _is_text_list,
         "idle_steps": _is_text_list,
         "ignored_checks": _is_text_list,
-        OWN_STEPS: is_step_listing,
+        CUSTOM_STEPS: is_step_listing,
         SKIPPED_STEPS: _is_text_list,
         "node": _is_text,
         "absent_on": _is_text_list,

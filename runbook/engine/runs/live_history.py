@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
+from runbook.engine.runs.custom_steps import CustomStepRecord
 from runbook.engine.runs.journal import Line
-from runbook.engine.runs.own_steps import OwnStepRecord
 from runbook.engine.runs.replay import apply_line
 from runbook.engine.runs.run_history import EarlierGeneration, RunHistory
 from runbook.plan.step import Effect
@@ -48,7 +48,7 @@ def _copy_mutable_parts(value: Any) -> Any:
             return {key: _copy_mutable_parts(item) for key, item in value.items()}
         case list():
             return list(map(_copy_mutable_parts, value))
-        case OwnStepRecord():
+        case CustomStepRecord():
             return copy.deepcopy(value)
         case EarlierGeneration():
             return replace(value, steps=dict(value.steps), absent=_copy_mutable_parts(value.absent))

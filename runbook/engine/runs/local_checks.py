@@ -16,9 +16,9 @@ from runbook.base.state_directory import state_path
 from runbook.engine.runs.directory import user_at_machine
 from runbook.engine.runs.journal import Journal
 from runbook.engine.runs.run_history import RunHistory
+from runbook.plan.custom_step import LOCAL, CustomStep
 from runbook.plan.events import Event
-from runbook.plan.own_step import LOCAL, OwnStep
-from runbook.plan.plan import OwnCheck, Plan
+from runbook.plan.plan import CustomCheck, Plan
 
 WITHHELD = "withheld"
 """The place where a withheld check runs: none."""
@@ -26,13 +26,13 @@ FROM_HOSTS = "adopt"
 """The ``file`` of settings that `adopt` has taken from the hosts."""
 
 
-def checks_on_this_machine(plan: Plan) -> Sequence[OwnCheck]:
+def checks_on_this_machine(plan: Plan) -> Sequence[CustomCheck]:
     """Return the plan's checks for the responder's machine, including withheld ones."""
     return [check for check in plan.verify.checks if check.on in (LOCAL, WITHHELD)]
 
 
-def steps_on_this_machine(plan: Plan) -> Sequence[OwnStep]:
-    """Return the plan's own steps with a command for the responder's machine."""
+def steps_on_this_machine(plan: Plan) -> Sequence[CustomStep]:
+    """Return the custom steps with a command for the responder's machine."""
     return [step for step in plan.steps if step.run and step.on == LOCAL]
 
 

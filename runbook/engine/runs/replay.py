@@ -4,14 +4,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from runbook.engine.runs import migrations
+from runbook.engine.runs.custom_steps import initial_records
 from runbook.engine.runs.journal import Line
-from runbook.engine.runs.own_steps import initial_records
 from runbook.engine.runs.run_history import EarlierGeneration, KeptSnapshot, Outage, RunHistory, WantedData, line_time
+from runbook.plan.custom_step import SKIPPED_STEPS, header_with_pauses
 from runbook.plan.edits import NO_EDITS, PROTECTS, ChosenEdits
 from runbook.plan.events import Event
 from runbook.plan.generation import OLD_DATA, Generation
 from runbook.plan.kept_files import KeptPath
-from runbook.plan.own_step import SKIPPED_STEPS, header_with_pauses
 from runbook.plan.reason import PAUSED
 from runbook.plan.run_status import RunStatus, Trigger
 from runbook.plan.states import FINISHED, StepState
@@ -28,8 +28,8 @@ def replay_with_effects(effects: Mapping[Effect, str], lines: Sequence[Line]) ->
 
 def apply_line(history: RunHistory, line: Line) -> None:
     """Apply one more line of the journal."""
-    if history.own_steps:
-        _apply_to_own_steps(history, line)
+    if history.custom_steps:
+        _apply_to_custom_steps(history, line)
     match line["event"]:
         case Event.STEP:
             _apply_step(history, line)
@@ -38,10 +38,10 @@ def apply_line(history: RunHistory, line: Line) -> None:
         case Event.RUN:
             history.header = dict(line)
             history.run_id = line["run"]
-            history.own_steps = initial_records(line)
+            history.custom_steps = initial_records(line)
         case Event.PAUSES_ADDED:
             history.header = header_with_pauses(history.header, line["points"])
-            history.own_steps = initial_records(history.header) | history.own_steps
+            history.custom_steps = initial_records(history.header) | history.custom_steps
         case Event.INPUTS_KNOWN:
             # Take values that were unknown at the first line.
             history.header |= {key: line[key] for key in ("snapshot_sha256", "preview_digest")}
@@ -108,18 +108,18 @@ def apply_line(history: RunHistory, line: Line) -> None:
             history.superseded_at = history.superseded_at or line_time(line)
 
 
-def _apply_to_own_steps(history: RunHistory, line: Line) -> None:
-    if record := history.own_steps.get(str(line.get("step"))):
+def _apply_to_custom_steps(history: RunHistory, line: Line) -> None:
+    if record := history.custom_steps.get(str(line.get("step"))):
         record.apply_line(line)
-    elif line["event"] == Event.STATE and line.get("reason") == PAUSED and history.current_step in history.own_steps:
-        history.own_steps[history.current_step].has_paused = True
+    elif line["event"] == Event.STATE and line.get("reason") == PAUSED and history.current_step in history.custom_steps:
+        history.custom_steps[history.current_step].has_paused = True
     elif line["event"] == Event.ENGINE and line.get("command") == "rollback":
-        for record in history.own_steps.values():
+        for record in history.custom_steps.values():
             if record.can_retry_undo:
                 record.is_undo_over = False
     elif line["event"] == Event.SKIP:
-        for step in history.own_steps.keys() & line[SKIPPED_STEPS]:
-            history.own_steps[step].is_to_skip = True
+        for step in history.custom_steps.keys() & line[SKIPPED_STEPS]:
+            history.custom_steps[step].is_to_skip = True
 
 
 def _apply_step(history: RunHistory, line: Line) -> None:

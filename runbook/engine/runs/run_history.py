@@ -7,14 +7,14 @@ from typing import Any, NamedTuple
 
 from runbook.base.clock import seconds_between
 from runbook.engine.runs import migrations
+from runbook.engine.runs.custom_steps import CustomStepRecord
 from runbook.engine.runs.entries import CheckResult, EngineStart, Entry, Revival, StepChange, entries_of, entry_of
 from runbook.engine.runs.journal import Line
-from runbook.engine.runs.own_steps import OwnStepRecord
+from runbook.plan.custom_step import LOCAL
 from runbook.plan.edits import NO_EDITS, ChosenEdits
 from runbook.plan.finding import Finding
 from runbook.plan.generation import FIRST_GENERATION, OLD_DATA, Generation
 from runbook.plan.kept_files import KeptPath
-from runbook.plan.own_step import LOCAL
 from runbook.plan.reason import PAUSED, PREPARING_FAILED
 from runbook.plan.recovery_report import RecoveryReport
 from runbook.plan.repair import Repair
@@ -109,8 +109,8 @@ class RunHistory:
     rollback_why: str = ""
     rollback_reason: str = ""
     steps: dict[str, StepState] = field(default_factory=dict)
-    own_steps: dict[str, OwnStepRecord] = field(default_factory=dict)
-    """The plan's own steps by ID, in the order of the run."""
+    custom_steps: dict[str, CustomStepRecord] = field(default_factory=dict)
+    """The custom steps by ID, in the order of the run."""
     header: dict[str, Any] = field(default_factory=dict)
     closed: bool = False
     finishing: bool = False
@@ -356,7 +356,7 @@ class RunHistory:
     @property
     def pause(self) -> Pause | None:
         """The pause at which the run waits; None if it goes on, has halted for another reason, or is over."""
-        record = self.own_steps.get(self.current_step)
+        record = self.custom_steps.get(self.current_step)
         if record is None or self.status != RunStatus.HALTED or self.reason != PAUSED or self.closed:
             return None
         answer = self.last_change(record.step.id).saw.get(LOCAL, "")
@@ -389,16 +389,18 @@ class RunHistory:
 
     @property
     def can_retry_undos(self) -> bool:
-        """True if the undo of an own step has failed, and another `runbook rollback` would try it again."""
-        return not (self.closed or self.finishing) and any(record.can_retry_undo for record in self.own_steps.values())
+        """True if the undo of a custom step has failed, and another `runbook rollback` would try it again."""
+        return not (self.closed or self.finishing) and any(
+            record.can_retry_undo for record in self.custom_steps.values()
+        )
 
     @property
     def was_refused(self) -> bool:
         """True if a check or the preparation failed, and the prepared files were removed before any outage.
 
-        The state is ``rolled-back``, but the run is displayed as refused, unless an own step has left a change.
+        The state is ``rolled-back``, but the run is displayed as refused, unless a custom step has left a change.
         """
-        if any(record.is_in_effect for record in self.own_steps.values()):
+        if any(record.is_in_effect for record in self.custom_steps.values()):
             return False
         return self.status == RunStatus.ROLLED_BACK and self.rollback_reason == PREPARING_FAILED
 
@@ -523,7 +525,7 @@ class RunHistory:
     def is_undoing_generation(self) -> bool:
         """True if the newest generation of a rollback is being undone."""
         undo_states = (StepState.UNDOING, StepState.UNDONE, StepState.STUCK)
-        states = (state for step, state in self.steps.items() if step not in self.own_steps)
+        states = (state for step, state in self.steps.items() if step not in self.custom_steps)
         return self.generation.is_rollback and any(state in undo_states for state in states)
 
     def was_lock_begun_on(self, absent_node: str) -> bool:

@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 from runbook.base.debug_log import logger
 from runbook.base.files import replace_file
-from runbook.plan.own_step import ListedStep
+from runbook.plan.custom_step import ListedStep
 from runbook.plan.step_output import make_safe
 
 DIRECTORY = "steps"

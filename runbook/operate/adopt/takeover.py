@@ -21,13 +21,13 @@ from runbook.operate.adopt.journal_choice import JournalChoice
 from runbook.operate.registry import procedure_of_run
 from runbook.operate.replay import replay_run
 from runbook.plan.command_lines import adopt_command
+from runbook.plan.custom_step import CustomStep
 from runbook.plan.events import Event
 from runbook.plan.file import load as planfile
 from runbook.plan.file import writer
 from runbook.plan.file.problems import PlanErrors
 from runbook.plan.file.yaml_tree import parse, text_at, to_editable
-from runbook.plan.own_step import OwnStep
-from runbook.plan.plan import OwnCheck, Plan, Ssh
+from runbook.plan.plan import CustomCheck, Plan, Ssh
 from runbook.plan.run_status import RunStatus, Trigger
 from runbook.plan.states import StepState, describe_command_failure
 from runbook.plan.step import Phase, Result, RunInputs, Step, Target
@@ -53,8 +53,8 @@ class Takeover:
     choice: JournalChoice
     informed_hosts: tuple[str, ...]
     uninformed_reasons: Mapping[str, str]
-    withheld_checks: tuple[OwnCheck, ...] = ()
-    local_steps: Sequence[OwnStep] = ()
+    withheld_checks: tuple[CustomCheck, ...] = ()
+    local_steps: Sequence[CustomStep] = ()
 
 
 def take_over(request: AdoptRequest, ssh: Ssh, connect: Connect) -> Takeover:
@@ -188,7 +188,7 @@ def _reverification_lines(choice: JournalChoice, steps: Sequence[Step]) -> list[
         for step in steps
         if step.phase is Phase.VERIFY
         and history.steps.get(step.id(), StepState.PENDING) in ENDED_STEP_STATES
-        and step.id() not in history.own_steps  # an own step never runs twice
+        and step.id() not in history.custom_steps  # a custom step never runs twice
     ]
     reason = "a copy of the journal says that the run ended; the hosts must confirm it"
     fields = {"to": StepState.UNKNOWN, "trigger": Trigger.ADOPT, "saw": {}}

@@ -7,7 +7,7 @@ from runbook.base.pasting import format_command
 from runbook.engine.runs import migrations, program_source
 from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.programs.kubernetes import GOES_WITH_A_NODE, format_node_deletion
-from runbook.operate.advice import fresh_hosts, own_steps, repairs
+from runbook.operate.advice import custom_steps, fresh_hosts, repairs
 from runbook.operate.advice.outage import describe_last_seen, describe_service, has_stopped
 from runbook.operate.advice.run_commands import awaited_hosts, catch_up_command
 from runbook.operate.before_the_run import had_no_data, has_no_way_back, was_salvaged
@@ -30,7 +30,7 @@ SUPERSEDED = "; ".join(TAKEN_OVER)
 CLOSED = "closed: the run's files were removed from all hosts"
 UNCHANGED = "the old cluster was not changed"
 NOT_STOPPED = f"{UNCHANGED} or stopped"
-CHANGED_ONLY_BY_OWN_STEPS = "the old cluster was not stopped, and only the plan's custom steps may have changed it"
+CHANGED_ONLY_BY_CUSTOM_STEPS = "the old cluster was not stopped, and only the plan's custom steps may have changed it"
 DATA_IN_PLACE = "etcd's data directory has the {kept} data"
 DATA_SET_ASIDE = "the {kept} data is kept in a hidden directory next to the new data"
 DATA_IN_EITHER_PLACE = (
@@ -195,7 +195,7 @@ def join_statements(statements: Iterable[str]) -> str:
 
 def list_statements(history: RunHistory) -> list[str]:
     """Return what the run's state means for the cluster, for a view that shows one statement on each line."""
-    lines = [*_statements_with_own_steps(history), *describe_kept_paths(history)]
+    lines = [*_statements_with_custom_steps(history), *describe_kept_paths(history)]
     kept_snapshot = describe_kept_snapshot(history)
     return [*lines, kept_snapshot] if kept_snapshot else lines
 
@@ -211,12 +211,12 @@ def describe_kept_snapshot(history: RunHistory) -> str:
     )
 
 
-def _statements_with_own_steps(history: RunHistory) -> list[str]:
-    not_undone = own_steps.describe_not_undone(history) if history.status == RunStatus.ROLLED_BACK else ""
-    if not any(record.is_in_effect for record in history.own_steps.values()):
+def _statements_with_custom_steps(history: RunHistory) -> list[str]:
+    not_undone = custom_steps.describe_not_undone(history) if history.status == RunStatus.ROLLED_BACK else ""
+    if not any(record.is_in_effect for record in history.custom_steps.values()):
         return _statements_by_state(history)
     lines = [
-        CHANGED_ONLY_BY_OWN_STEPS if line in (UNCHANGED, NOT_STOPPED) else line
+        CHANGED_ONLY_BY_CUSTOM_STEPS if line in (UNCHANGED, NOT_STOPPED) else line
         for line in _statements_by_state(history)
     ]
     return [*lines, not_undone] if not_undone else lines
@@ -238,7 +238,7 @@ def _statements_by_state(history: RunHistory) -> list[str]:
         return [*ended, *_describe_uncleaned_hosts(history), *_describe_pending_nodes(history)]
     if history.generation.is_rollback and not history.has_effect_begun(Effect.BEGINS_OUTAGE):
         lines = [
-            *_statements_with_own_steps(history.before_generation),
+            *_statements_with_custom_steps(history.before_generation),
             "a rollback is being prepared, and has not stopped anything",
         ]
     elif not has_stopped(history, history.step_with_effect(Effect.BEGINS_OUTAGE)) and has_stopped(

@@ -22,9 +22,9 @@ from runbook.operate.before_the_run import had_no_data
 from runbook.operate.registry import procedure_of_run
 from runbook.plan import check_ids
 from runbook.plan.check import CheckStep
+from runbook.plan.custom_step import LOCAL
 from runbook.plan.events import Event
 from runbook.plan.generation import FIRST_GENERATION, Generation
-from runbook.plan.own_step import LOCAL
 from runbook.plan.procedure import Procedure
 from runbook.plan.run_status import RunStatus
 from runbook.plan.services import API_SERVER, ETCD
@@ -36,7 +36,7 @@ REMOVED = "no files of this run are left"
 PARTLY_KEPT = "only the files that `runbook finish` has kept are left"
 NOT_FOUND = "`runbook finish` found no directory of this run at this host's address, and removed nothing"
 AS_BEFORE_THE_RUN = "data and services are as before the run"
-APART_FROM_OWN_STEPS = "apart from what your plan's custom steps did"
+APART_FROM_CUSTOM_STEPS = "apart from what your plan's custom steps did"
 FAILED_CHECK_OF_FINISH = "did not pass the check of `runbook finish` ({why})"
 SERVED = "served the cluster when `runbook finish` checked"
 CLUSTER_UNVERIFIED = "{achieved}; no problem was found on this host, but the cluster is not verified"
@@ -115,7 +115,7 @@ def gather_facts(lines: Sequence[Line], history: RunHistory) -> dict[str, HostFa
         for fact in facts.values():
             if fact.confirmed_by_step == history.step_with_effect(Effect.VERIFIES):
                 fact.state_text = "the repair's steps are done, but the cluster is down"
-    _mention_own_steps(facts, history, procedure)
+    _mention_custom_steps(facts, history, procedure)
     if history.closed and lines:
         left_out_template = "the run was closed without this host ({why}); the run's files are still on it"
         for host, fact in facts.items():
@@ -130,18 +130,18 @@ def gather_facts(lines: Sequence[Line], history: RunHistory) -> dict[str, HostFa
     return facts
 
 
-def _mention_own_steps(facts: dict[str, HostFact], history: RunHistory, procedure: Procedure) -> None:
-    """Add to the state of each seemingly unchanged host that the plan's own steps may have changed it.
+def _mention_custom_steps(facts: dict[str, HostFact], history: RunHistory, procedure: Procedure) -> None:
+    """Add to the state of each seemingly unchanged host that the custom steps may have changed it.
 
     No host counts as unchanged while a command of the plan is in effect, because even a local command can reach all
     hosts.
     """
-    if history.generation.is_rollback or not any(record.is_in_effect for record in history.own_steps.values()):
+    if history.generation.is_rollback or not any(record.is_in_effect for record in history.custom_steps.values()):
         return
     prepare_step_ids = {step.id() for step in procedure.steps if step.phase is Phase.PREPARE}
     for fact in facts.values():
         if fact.confirmed_by_step in prepare_step_ids or fact.state_text in (UNTOUCHED, AS_BEFORE_THE_RUN):
-            fact.state_text += f", {APART_FROM_OWN_STEPS}"
+            fact.state_text += f", {APART_FROM_CUSTOM_STEPS}"
 
 
 class _FactCollector:
@@ -162,7 +162,7 @@ class _FactCollector:
         self.is_verifying_again = False
         self.has_old_data = True
         self.swapped_generation: int | None = None
-        self.own_step_ids = {step.id() for step in procedure.steps if step.is_own}
+        self.custom_step_ids = {step.id() for step in procedure.steps if step.is_custom}
         self.earlier_generations: list[tuple[Generation, dict[str, HostFact]]] = []
 
     def apply(self, entry: Entry) -> None:
@@ -176,8 +176,8 @@ class _FactCollector:
         elif isinstance(entry, StateChange) and entry.abandoned and self.earlier_generations:
             self.generation, earlier_facts = self.earlier_generations.pop()
             self.facts = {host: _revert_fact(fact, facts[host]) for host, fact in earlier_facts.items()}
-        elif entry.step in self.own_step_ids:
-            self._apply_own_step(entry)
+        elif entry.step in self.custom_step_ids:
+            self._apply_custom_step(entry)
         elif isinstance(entry, StepChange):
             self.is_undoing = entry.to == StepState.UNDOING
             self._apply_step_change(entry)
@@ -203,8 +203,8 @@ class _FactCollector:
         elif isinstance(entry, HostCommand) and entry.host:
             self._apply_command(entry, facts.setdefault(entry.host, HostFact()))
 
-    def _apply_own_step(self, entry: Entry) -> None:
-        """Record which hosts have answered during one of the plan's own steps.
+    def _apply_custom_step(self, entry: Entry) -> None:
+        """Record which hosts have answered during a custom step.
 
         Such a step shows nothing else about a host.
         """
@@ -279,7 +279,9 @@ def _is_cluster_verified(history: RunHistory, procedure: Procedure) -> bool:
     """True if the whole cluster was verified: one host's yes proves nothing about the others."""
     verify_step_ids = (step.id() for step in procedure.steps_of(history.generation) if step.phase is Phase.VERIFY)
     return all(
-        history.steps.get(step, StepState.DONE) in FINISHED for step in verify_step_ids if step not in history.own_steps
+        history.steps.get(step, StepState.DONE) in FINISHED
+        for step in verify_step_ids
+        if step not in history.custom_steps
     )
 
 

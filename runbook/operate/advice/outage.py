@@ -116,7 +116,7 @@ def describe_service(history: RunHistory) -> str:
         return f"the Kubernetes API {status_text} ({times_text}): workloads run, but nothing is scheduled or repaired"
     last_seen_text = describe_last_seen(history)
     if history.steps.get(history.step_with_effect(Effect.STARTS_CONTROLLERS)) in FINISHED:
-        if history.status == RunStatus.UNVERIFIED and history.current_step not in history.own_steps:
+        if history.status == RunStatus.UNVERIFIED and history.current_step not in history.custom_steps:
             return f"{last_seen_text}, but a check failed, so the cluster may not be healthy"
         return last_seen_text
     return (

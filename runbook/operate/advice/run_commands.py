@@ -16,7 +16,7 @@ from runbook.engine.runs.run_history import SNAPSHOT_GIVEN, SNAPSHOT_OPTION, Run
 from runbook.hosts.programs import admission
 from runbook.hosts.programs.admission import REENABLE_ADVICE
 from runbook.operate import journalled_stakes
-from runbook.operate.advice import fresh_hosts, host_facts, own_steps, repairs
+from runbook.operate.advice import custom_steps, fresh_hosts, host_facts, repairs
 from runbook.operate.advice.outage import may_have_second_cluster
 from runbook.operate.before_the_run import had_no_data, has_no_way_back, hosts_with_damaged_data, was_salvaged
 from runbook.operate.lost_plan import quoted_plan_path
@@ -113,7 +113,7 @@ def _advice_by_state(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         )
     if has_no_way_back(history):
         return tuple(step for step in steps if step.verb != "rollback")
-    return own_steps.with_approved_rollback(history, steps)
+    return custom_steps.with_approved_rollback(history, steps)
 
 
 def _closed_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
@@ -162,11 +162,11 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         return *retry_steps, *catch_up_steps, report, close_step
     if history.generation.is_rollback and history.status in UNFINISHED_ROLLBACK:
         return _unfinished_rollback_advice(history, run_id)
-    if (record := own_steps.find_stopping_step(history)) and not awaited_hosts(history):
+    if (record := custom_steps.find_stopping_step(history)) and not awaited_hosts(history):
         corrected_resume = _resume_with_plan_command(
             history, run_id, "if the step's command is wrong: correct it in the plan file, then type this"
         )
-        step_advice = own_steps.advice_past_step(record, run_id, corrected_resume, _approval_advice(history, run_id))
+        step_advice = custom_steps.advice_past_step(record, run_id, corrected_resume, _approval_advice(history, run_id))
         return *step_advice, rollback_command(history, run_id)
     if is_complete:
         finish_step = NextStep(f"runbook finish {run_id}", f"when all is well: {finish_note}")
@@ -237,7 +237,7 @@ def new_run_command(history: RunHistory) -> NextStep:
     `run` are gone. After `run` itself, the other typed options stay.
     """
     header = history.header
-    own = history.own_steps.values()
+    own = history.custom_steps.values()
     choices: Changes = {
         "PLAN": str(header.get("plan_file") or "PLAN"),
         "--snapshot": str(header.get(SNAPSHOT_OPTION) or header.get("snapshot")) if header.get(SNAPSHOT_GIVEN) else "",
@@ -350,7 +350,7 @@ def _approval_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     """The command that allows local checks from an adopted plan to run on this machine."""
     if not history.unapproved_digest:
         return ()
-    noun = "commands" if history.own_steps else "checks"
+    noun = "commands" if history.custom_steps else "checks"
     note = f"runs the plan's local {noun} on this machine. Read them first, because they came from a host"
     return (NextStep(f"runbook resume {run_id} --approve-local {history.unapproved_digest}", note),)
 

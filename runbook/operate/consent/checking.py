@@ -164,7 +164,7 @@ def add_journalled_inputs(inputs: RunInputs, history: RunHistory) -> RunInputs:
         inputs,
         workers=workers.workers_before_outage(history),
         alarms=before_the_run.alarms_before_repair(history),
-        skipped_steps=tuple(record.step.name for record in history.own_steps.values() if record.is_to_skip),
+        skipped_steps=tuple(record.step.name for record in history.custom_steps.values() if record.is_to_skip),
     )
 
 

@@ -68,8 +68,8 @@ class LastLook:
 
     def after_wait(self) -> Assessment:
         """Return what is at stake now, without relying on anything that was seen earlier."""
-        if any(record.is_in_effect for record in self.history.own_steps.values()):
-            # The plan's own steps may have changed on purpose what the predictions look at.
+        if any(record.is_in_effect for record in self.history.custom_steps.values()):
+            # The custom steps may have changed on purpose what the predictions look at.
             return self.after_change()
         return self._look_closely(lambda check: bool(check.if_ignored) or _is_guard_or_sees_stakes(check))
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from runbook.base.errors import NextStep
 from runbook.base.pasting import format_command
 from runbook.operate.advice.ignored_checks import OPTION, PLAN_KEY, require_ignorable
+from runbook.operate.custom_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.forks.known import with_known_forks
-from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.planning.digest import digest_of
 from runbook.operate.planning.run_inputs import (
     exclude_nodes,

@@ -14,7 +14,7 @@ from runbook.engine.runs.directory import EngineProcess
 from runbook.engine.runs.entries import HostCommand
 from runbook.engine.runs.journal import Line
 from runbook.engine.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
-from runbook.operate.advice import explanation, host_facts, own_steps, run_commands
+from runbook.operate.advice import custom_steps, explanation, host_facts, run_commands
 from runbook.operate.advice.outage import (
     describe_controller_stop,
     describe_position,
@@ -85,7 +85,7 @@ def document(
         "step": history.current_step,
         "step_state": history.steps.get(history.current_step, ""),
         "steps": dict(history.steps),
-        "own_steps": own_steps.build_document(history),
+        "own_steps": custom_steps.build_document(history),
         "outage_seconds": history.outage_seconds(),
         "outage_running": history.in_outage,
         "controllers_stopped_seconds": history.controllers_stopped_seconds(),
@@ -195,7 +195,7 @@ def _list_rows(document: Mapping[str, Any], history: RunHistory, *, were_hosts_a
         ("step", _describe_step(document, history)),
         ("plan", document["plan"] + (f", ticket {document['ticket']}" if document["ticket"] else "")),
         *_labelled("snapshot", [document["snapshot"]] if document["snapshot"] else []),
-        *_labelled("custom steps", own_steps.format_overview(history)),
+        *_labelled("custom steps", custom_steps.format_overview(history)),
         *_labelled(name_operation(history.header), [str(repair) for repair in history.repairs]),
         *_labelled("outage", [] if history.repairs or history.is_on_fresh_hosts else [_describe_outage(history)]),
         *_host_rows(history),
@@ -321,8 +321,8 @@ def _describe_step(document: Mapping[str, Any], history: RunHistory) -> str:
     step_ids = [other_step.id() for other_step in procedure.steps]
     step_ids = [step_id for step_id in step_ids if step_id not in history.header.get(IDLE_STEPS, ())]
     place = f" ({step_ids.index(step.id()) + 1} of {len(step_ids)})" if step.id() in step_ids else ""
-    if record := history.own_steps.get(step.id()):
-        return f"{step.name()}{place}: {own_steps.outcome_of(record).replace('-', ' ')}"
+    if record := history.custom_steps.get(step.id()):
+        return f"{step.name()}{place}: {custom_steps.outcome_of(record).replace('-', ' ')}"
     if document["step_state"] == StepState.ACTING and not document["engine"]:
         return f"{step.name()}{place}: started, but not confirmed as done"
     return f"{step.short_title or step.name()}{place}: {STEP_WORDS.get(document['step_state'], document['step_state'])}"

@@ -187,8 +187,8 @@ def _touched_workers(active_run: RunHandle) -> Sequence[Target]:
     )
     all_workers = {target.name for target in active_run.executor.workers}
     touched = all_workers - workers.workers_needing_manual_restart(history) if has_begun else set()
-    own_step_hosts = {host for record in history.own_steps.values() for host in record.began_on}
-    if others := (all_workers & own_step_hosts) - touched:
+    custom_step_hosts = {host for record in history.custom_steps.values() for host in record.began_on}
+    if others := (all_workers & custom_step_hosts) - touched:
         touched |= others.difference(workers.find_absent_workers(active_run, sorted(others)))
     return [target for target in active_run.executor.workers if target.name in touched]
 

@@ -9,23 +9,23 @@ from urllib.parse import unquote
 
 from runbook.plan import repairs
 from runbook.plan.chosen_source import split_off_checks
+from runbook.plan.custom_step import CustomStep
 from runbook.plan.durations import parse_duration
 from runbook.plan.file.sources import absolute_local_path, route_through_store
 from runbook.plan.host_paths import separate_wal_dir
 from runbook.plan.mirrored_pod import MirroredPod
 from runbook.plan.network_address import parse_ip_address
 from runbook.plan.object_name import rbac_path, secret_path
-from runbook.plan.own_step import OwnStep
 from runbook.plan.plan import (
     NOT_FETCHED_PATH,
     ApiServer,
     Cluster,
+    CustomCheck,
     FreshHosts,
     IgnoredCheck,
     Move,
     NewerCopy,
     Node,
-    OwnCheck,
     Paths,
     Plan,
     RepairPlan,
@@ -123,7 +123,7 @@ def _build_restore_plan(cluster_plan: Plan, spec: Values, base: Path) -> Restore
         "cluster": Cluster(**cluster_fields, bump_may_grow="bump_revision" not in cluster_fields),
         "readdress": tuple(Move(**values_by_field(Move, move)) for move in moves),
         "endpoint": spec.get("endpoint", ""),
-        "steps": tuple(_build_own_step(values) for values in spec.get("steps", ())),
+        "steps": tuple(_build_custom_step(values) for values in spec.get("steps", ())),
         "newer_copies": tuple(NewerCopy(**values_by_field(NewerCopy, copy)) for copy in newer_copies),
         "older_copies": tuple(NewerCopy(**values_by_field(NewerCopy, copy)) for copy in older_copies),
         "snapshot": build_plan_snapshot(snapshot_values, base),
@@ -269,22 +269,22 @@ def _build_verify(values: Values) -> Verify:
     fields = values_by_field(Verify, values)
     fields["secrets"] = tuple(map(secret_path, fields.get("secrets", ())))
     fields["rbac"] = tuple(map(rbac_path, fields.get("rbac", ())))
-    fields["checks"] = tuple(_build_own_check(check) for check in fields.get("checks", ()))
+    fields["checks"] = tuple(_build_custom_check(check) for check in fields.get("checks", ()))
     return Verify(**fields)
 
 
-def _build_own_check(values: Values) -> OwnCheck:
+def _build_custom_check(values: Values) -> CustomCheck:
     fields = {"on": "local", **values}
-    seconds = parse_duration(fields["within"]) if "within" in fields else OwnCheck.within
+    seconds = parse_duration(fields["within"]) if "within" in fields else CustomCheck.within
     fields["within"] = TimeLimit(seconds, "the check's `within`")
-    return OwnCheck(**fields)
+    return CustomCheck(**fields)
 
 
-def _build_own_step(values: Values) -> OwnStep:
-    fields = values_by_field(OwnStep, values)
+def _build_custom_step(values: Values) -> CustomStep:
+    fields = values_by_field(CustomStep, values)
     if timeout := fields.pop("timeout", ""):
         fields["timeout"] = TimeLimit(parse_duration(timeout), STEP_TIMEOUT_SETTING)
-    return OwnStep(**fields)
+    return CustomStep(**fields)
 
 
 def build_webhook(values: Values, base: Path) -> Webhook:

@@ -14,7 +14,7 @@ from runbook.plan.file.point_in_time import deletion_errors
 from runbook.plan.file.rules import SPEC, PathAndMessage, PlanView
 from runbook.plan.file.sources import absolute_local_path
 from runbook.plan.object_name import rbac_path, secret_path
-from runbook.plan.plan import OwnCheck
+from runbook.plan.plan import CustomCheck
 from runbook.plan.recovery_url import normalize_until
 
 NO_HOSTS = "a drill never logs in to a host; use file://, s3://, gs:// or az://"
@@ -83,7 +83,7 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
         secrets=tuple(map(secret_path, verify.get("secrets", ()))),
         rbac=tuple(map(_normalize_role, verify.get("rbac", ()))),
         checks=tuple(
-            OwnCheck(on="local", **_with_parsed_durations(check, "within")) for check in verify.get("checks", ())
+            CustomCheck(on="local", **_with_parsed_durations(check, "within")) for check in verify.get("checks", ())
         ),
         **_with_parsed_durations(spec.get("targets", {}), "rto", "rpo"),
         evidence=evidence.get("url", ""),

@@ -114,7 +114,7 @@ def errors(plan: PlanView) -> Iterator[PathAndMessage]:
     yield from run_errors(plan, moves_data=True)
     yield from _store_option_errors(plan)
     yield from _bump_errors(plan)
-    yield from _own_step_errors(plan)
+    yield from _custom_step_errors(plan)
 
 
 def run_errors(plan: PlanView, *, moves_data: bool) -> Iterator[PathAndMessage]:
@@ -434,7 +434,7 @@ def _place_errors(plan: PlanView, section: KeyPath, places: Collection[str]) -> 
             yield (*entry, "on"), f"found {quote_value(on)}; {describe_choices(on, places)}"
 
 
-def _own_step_errors(plan: PlanView) -> Iterator[PathAndMessage]:
+def _custom_step_errors(plan: PlanView) -> Iterator[PathAndMessage]:
     """Yield errors for custom steps that share a name, or that are not either a command or a pause."""
     names = []
     for entry in plan.entries(STEPS):

@@ -7,8 +7,8 @@ from pathlib import Path
 from runbook.control_plane.checks.shell_text import scripts_in
 from runbook.control_plane.checks.surveyed import LookingCheck
 from runbook.plan.check import Answers
+from runbook.plan.custom_step import LOCAL
 from runbook.plan.finding import Finding, Severity
-from runbook.plan.own_step import LOCAL
 from runbook.plan.plan import Plan, RestorePlan
 from runbook.plan.step import RunInputs
 

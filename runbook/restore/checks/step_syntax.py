@@ -1,4 +1,4 @@
-"""Find a broken command in a plan's own steps before it runs, with the shell that will run it."""
+"""Find a broken command in a plan's custom steps before it runs, with the shell that will run it."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -9,9 +9,9 @@ from runbook.control_plane.checks.scripts import shell
 from runbook.control_plane.checks.shell_text import first_program
 from runbook.hosts.commands import QUERY_TIMEOUT
 from runbook.plan.check import Answers, Check, plan_hosts
+from runbook.plan.custom_step import LOCAL, CustomStep
 from runbook.plan.finding import Finding
 from runbook.plan.known_answers import ANY_EXIT_CODE
-from runbook.plan.own_step import LOCAL, OwnStep
 from runbook.plan.plan import Plan
 from runbook.plan.step import Command, Result, RunInputs, Target
 from runbook.plan.step_places import places_of
@@ -24,7 +24,7 @@ class _StepText:
     """The ``run`` or the ``undo`` of a step."""
 
     index: int
-    step: OwnStep
+    step: CustomStep
     is_undo: bool
 
     @property

@@ -119,7 +119,7 @@ def with_edit_steps(restore: Procedure) -> Procedure:
 
 
 def _add_edit_steps(others: Sequence[Step]) -> tuple[Step, ...]:
-    """The edits are chosen last, after the plan's own steps before the outage."""
+    """The edits are chosen last, after the custom steps before the outage."""
     first_of_outage = next((step for step in others if step.phase is Phase.OUTAGE), None)
     steps: list[Step] = []
     for step in others:

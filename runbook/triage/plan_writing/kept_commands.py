@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from runbook.base.redaction import redact
+from runbook.plan.custom_step import WORKERS
 from runbook.plan.file.value_formats import check_line
-from runbook.plan.own_step import WORKERS
 from runbook.plan.plan import Plan
 from runbook.triage.plan_writing.draft import Draft
 

@@ -18,18 +18,18 @@ from runbook.lab import Lab
 from runbook.lab.guest import kernel
 from runbook.snapshots.stores.copying import boot_key
 from tests.integration.compat import fact_keys, options
+from tests.integration.compat.custom_steps import with_pause_at
 from tests.integration.compat.helm_upgrade import make_a_bad_upgrade
 from tests.integration.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop, make_a_bad_sync
-from tests.integration.compat.own_steps import with_pause_at
 from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import (
     FIRST,
     RELEASES,
     WITH_CHANGES,
+    WITH_CUSTOM_STEPS,
     WITH_FACTS,
     WITH_IGNORED_CHECKS,
     WITH_KEPT_SNAPSHOTS,
-    WITH_OWN_STEPS,
     WITH_REPAIRS,
     WITH_REVERTS,
     WITH_SPARE_KEYS,
@@ -199,8 +199,8 @@ def kept_copies(release, at, out):
     (kept / "keys.json").write_text(json.dumps(keys, indent=1) + "\n")
 
 
-def own_steps(release, at, out):
-    """A restore with own steps: at its pause, and after it was resumed, rolled back and finished."""
+def custom_steps(release, at, out):
+    """A restore with custom steps: at its pause, and after it was resumed, rolled back and finished."""
     at.write_plan(steps=with_pause_at("before-controllers"))
     ignoring = ("--ignore-check", "disk-space") if release in WITH_IGNORED_CHECKS else ()
     at.released(release, "run", at.plan, "--yes", "--pause-at", "after-verify", *ignoring, code=4)
@@ -320,9 +320,9 @@ def main(version):
                 incident(release, at, out, name)
         with on_a_lab(release, HOME / "kept", nodes=1) as at:
             kept_copies(release, at, out)
-    if release in WITH_OWN_STEPS:
+    if release in WITH_CUSTOM_STEPS:
         with on_a_lab(release, HOME / "own-steps", nodes=1) as at:
-            own_steps(release, at, out)
+            custom_steps(release, at, out)
         with on_a_lab(release, HOME / "hold", nodes=3) as at:
             hold(release, at, out)
     if release in WITH_KEPT_SNAPSHOTS:

@@ -110,8 +110,8 @@ WITH_FACTS = RELEASES[3:]
 """The releases that save facts and keep a copy of a moment, and that undelete, fence, reissue, move and revert."""
 WITH_SPARE_KEYS = RELEASES[4:]
 """The releases that keep whole deletions, and spare keys beside a kept copy."""
-WITH_OWN_STEPS = RELEASES[5:]
-"""The releases that run a plan's own steps, and that put a hold on a store."""
+WITH_CUSTOM_STEPS = RELEASES[5:]
+"""The releases that run a plan's custom steps, and that put a hold on a store."""
 WITH_ACCEPTED_REVISION = RELEASES[6:]
 """The releases that journal the revision whose loss was accepted."""
 WITH_IGNORED_CHECKS = RELEASES[6:]

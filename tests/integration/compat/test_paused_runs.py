@@ -1,15 +1,15 @@
-"""A release pauses a run with own steps, and today's program ends it. The steps' traces say what ran, and how often."""
+"""A release pauses a run with custom steps, and today's program ends it. Their traces say what ran, and how often."""
 
 import json
 
 import pytest
 
-from tests.integration.compat.own_steps import HOST_TRACE, LOCAL_TRACE, with_pause_at
-from tests.integration.compat.releases import WITH_OWN_STEPS
+from tests.integration.compat.custom_steps import HOST_TRACE, LOCAL_TRACE, with_pause_at
+from tests.integration.compat.releases import WITH_CUSTOM_STEPS
 
 pytestmark = [
     pytest.mark.lab,
-    pytest.mark.parametrize("release", WITH_OWN_STEPS, ids=str),
+    pytest.mark.parametrize("release", WITH_CUSTOM_STEPS, ids=str),
     pytest.mark.gate("compat", most=1),
 ]
 

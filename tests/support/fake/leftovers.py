@@ -18,7 +18,7 @@ KEPT = frozenset(
     }
 )
 """The files in the run's directory that a rollback leaves until ``finish``: those that another machine needs to take
-the run over, and notes about the cluster's start. The markers of a plan's own steps stay too."""
+the run over, and notes about the cluster's start. The markers of a plan's custom steps stay too."""
 CUT_OFF = re.compile(r"\.(restoring|part)(/|$)")
 """A restore or an upload that did not end."""
 

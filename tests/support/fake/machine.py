@@ -18,7 +18,7 @@ from runbook.hosts.programs import clients, key_listing, open_database, tools
 from runbook.plan.plan import Node
 from runbook.plan.services import COMPONENTS
 from runbook.restore import scripts
-from runbook.restore.own_steps import OWN_KUBECONFIG
+from runbook.restore.custom_steps import OWN_KUBECONFIG
 from runbook.snapshots.etcd_files.wal.records import ADD_NODE
 from runbook.snapshots.members import remote_database, remote_reader
 from tests.support.fake.files import TORN, Files, Program

@@ -13,7 +13,7 @@ from runbook.control_plane.supervisors.static_pods import crictl
 from runbook.control_plane.supervisors.static_pods import scripts as pod_scripts
 from runbook.control_plane.supervisors.static_pods.supervisor import StaticPods
 from runbook.engine.lifecycle import StepRun
-from runbook.engine.runs.own_steps import OwnStepRecord
+from runbook.engine.runs.custom_steps import CustomStepRecord
 from runbook.hosts.programs import file_edits
 from runbook.operate.consent import revival
 from runbook.plan.states import ProbeVerdict
@@ -37,10 +37,10 @@ def no_marker() -> None:
 
 def local_success_forgotten() -> None:
     """A resume does not look whether a plan's local command has succeeded."""
-    OwnStepRecord.succeeded_on = lambda self, host: False  # type: ignore[method-assign]
+    CustomStepRecord.succeeded_on = lambda self, host: False  # type: ignore[method-assign]
 
 
-def own_beginning_not_durable() -> None:
+def custom_beginning_not_durable() -> None:
     """A power cut takes back the marker that a plan's command has begun."""
     _cut("OWN_RUN", 'sync -d -- "$step.began"', lines=1)
 

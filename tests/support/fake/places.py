@@ -14,7 +14,7 @@ from runbook.base.shell import Script
 from runbook.hosts.programs import open_database
 from runbook.plan.step import Action, Upload
 from tests.support import seeds
-from tests.support.fake import own_steps, sweep
+from tests.support.fake import custom_steps, sweep
 from tests.support.fake.hosts import FaultInjector, Job
 from tests.support.fake.moving_host import MOUNTED, PLAIN
 from tests.support.fake.sessions import Simulation
@@ -34,11 +34,11 @@ LAYOUTS = {
     "undo": (UNDO, EARLY_UNDO, *(replace(one, what="undo") for one in (USUAL, *_SINGLE))),
     "rollback": tuple(replace(one, what="backward") for one in (USUAL, OWN_WAL, *_SINGLE)),
     "return": tuple(replace(one, what="restored") for one in (USUAL, OWN_WAL, *_SINGLE)),
-    "own-steps": (replace(USUAL, own_steps=True),),
-    "own-steps-undo": tuple(replace(UNDO, own_steps=True, after=step) for step in ("OwnStep-2", "StartEtcd")),
-    "worker-steps": (replace(USUAL, own_steps=True, workers=True),),
-    "worker-steps-undo": (replace(UNDO, own_steps=True, workers=True, after="OwnStep-2"),),
-    "own-steps-rollback": (replace(USUAL, own_steps=True, what="backward"),),
+    "own-steps": (replace(USUAL, custom_steps=True),),
+    "own-steps-undo": tuple(replace(UNDO, custom_steps=True, after=step) for step in ("OwnStep-2", "StartEtcd")),
+    "worker-steps": (replace(USUAL, custom_steps=True, workers=True),),
+    "worker-steps-undo": (replace(UNDO, custom_steps=True, workers=True, after="OwnStep-2"),),
+    "own-steps-rollback": (replace(USUAL, custom_steps=True, what="backward"),),
     "edits": (replace(USUAL, edits=True), replace(USUAL, edits=True, nodes=1), replace(USUAL, edits=True, apis=2)),
     "edits-rollback": tuple(replace(USUAL, edits=True, what="backward", nodes=nodes) for nodes in (3, 1)),
     "edits-return": (replace(USUAL, edits=True, what="restored"),),
@@ -109,7 +109,7 @@ class _Census(FaultInjector):
         step = last.get("step", "")
         if self.steps and step not in self.steps:
             return
-        if self.layout.own_steps and step not in own_steps.IDS:  # the other stories have those places
+        if self.layout.custom_steps and step not in custom_steps.IDS:  # the other stories have those places
             return
         if self.layout.edits and step not in EDITING:
             return

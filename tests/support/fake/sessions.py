@@ -15,9 +15,9 @@ from runbook.engine.runs.journal import FIRST_PREV, Journal, Line, now
 from runbook.engine.runs.replicas import HostCopies
 from runbook.operate.advice import host_facts
 from runbook.operate.advice.engine_advice import EngineAdvice
+from runbook.operate.custom_steps.step_options import NO_OPTIONS
 from runbook.operate.nodes.absent_hosts import declare_absent
 from runbook.operate.operation import EtcdOperation, ResponderChoices
-from runbook.operate.own_steps.step_options import NO_OPTIONS
 from runbook.operate.registry import procedure_of_run
 from runbook.operate.replay import replay
 from runbook.operate.wrap_up import only_copies
@@ -31,10 +31,10 @@ from runbook.plan.step import Command, Result, RunInputs, Target
 from runbook.plan.transport import HOST_LOCK_PATH
 from runbook.restore.procedure import PROCEDURE
 from runbook.snapshots.comparison.protection.transactions import PackedEdits
+from tests.support.fake.custom_steps import StepLedger
 from tests.support.fake.hosts import EngineKilled, FakeHosts, FaultInjector
 from tests.support.fake.leftovers import created, leftovers
 from tests.support.fake.moving_host import MovingHost
-from tests.support.fake.own_steps import StepLedger
 from tests.support.fake.world import OWNER, FakeHost, World
 
 RUN = "fake-20260409t140000z-0001"

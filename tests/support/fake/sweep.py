@@ -23,7 +23,7 @@ from pathlib import Path
 import runbook.operate.consent.checking
 from runbook.operate.replay import replay
 from tests.support import protection
-from tests.support.fake import own_steps
+from tests.support.fake import custom_steps
 from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.sessions import Simulation, plan
 from tests.support.fake.world import MANIFEST, FakeHost
@@ -66,8 +66,8 @@ class Case:
     after: str = "StartEtcd"
     """For ``undo``: the last step of the run."""
     workers: bool = False
-    """The own steps are those with `on: workers` and `on: any`."""
-    own_steps: bool = False
+    """The custom steps are those with `on: workers` and `on: any`."""
+    custom_steps: bool = False
     """The plan has commands at each point, and a pause."""
     edits: bool = False
     """The run edits a volume and a Job."""
@@ -96,7 +96,7 @@ class Case:
             self.moves,
             self.apis,
             self.after,
-            self.own_steps,
+            self.custom_steps,
             self.workers,
             self.edits,
         )
@@ -105,9 +105,9 @@ class Case:
         """A new life for it, up to the session that has the accident."""
         restore = plan(self.nodes, wal=self.wal, moves=self.moves, apis=self.apis)
         if self.workers:
-            restore = replace(restore, steps=own_steps.WORKER_STEPS, workers=own_steps.WORKERS)
-        elif self.own_steps:
-            restore = replace(restore, steps=own_steps.STEPS)
+            restore = replace(restore, steps=custom_steps.WORKER_STEPS, workers=custom_steps.WORKERS)
+        elif self.custom_steps:
+            restore = replace(restore, steps=custom_steps.STEPS)
         edits = protection.choose(protection.BEFORE, protection.SINCE).packed if self.edits else None
         simulation = Simulation(restore, broken=self.broken, edits=edits)
         if self.what == "undo":

@@ -14,11 +14,11 @@ from runbook.plan.finding import OTHER_SOURCES, Finding, Severity
 from runbook.plan.step import EMPTY_PROBE, Phase, Step
 from runbook.plan.transport import HOST_LOCK_PATH
 from tests.support.colleagues import Colleagues
+from tests.support.custom_steps_team import pause, step
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.machine import MANIFEST
 from tests.support.following_advice import OLD, RESTORED, data_of, follow, history, refuse, run_words
 from tests.support.manifest_edits import edit
-from tests.support.own_steps_team import pause, step
 from tests.support.patching import everywhere
 from tests.support.staging import interrupt_staging
 from tests.support.waiting_cluster import WaitingCluster

@@ -17,8 +17,8 @@ from runbook.plan.states import HostAnswer, ProbeVerdict
 from runbook.plan.step import Effect, Result
 from runbook.plan.transport import LATER_FORMAT
 from tests.support.colleagues import Colleagues
+from tests.support.custom_steps_team import pause, step
 from tests.support.following_advice import OLD, RESTORED, data_of, follow, history, refuse, run_words
-from tests.support.own_steps_team import pause, step
 from tests.unit.cli.test_commands import break_rm
 from tests.unit.engine.test_rollback import refuse_rename
 

@@ -101,7 +101,7 @@ def test_commands_are_logged_without_secrets_and_without_long_output() -> None:
     ],
     ids=["coloured", "a long Secret"],
 )
-def test_the_output_of_an_own_step_is_masked_as_in_its_file(output: str) -> None:
+def test_the_output_of_a_custom_step_is_masked_as_in_its_file(output: str) -> None:
     lines: list[str] = []
     with debug_log.also_logging_to(lines.append):
         log_result("m1", Command(("sh", "-c", "./hold.sh"), on_output=print), Result(1, err=output))

@@ -18,7 +18,7 @@ from runbook.restore.checks.preflight.protection import Protection
 from runbook.restore.checks.verify.edits import EditsWritten
 from runbook.restore.steps import protect
 from runbook.snapshots.comparison.protection.transactions import MAX_WRITES
-from tests.support.fake import own_steps
+from tests.support.fake import custom_steps
 from tests.support.fake.sessions import NOTHING_TO_EDIT, RUN_INPUTS, FakeOperation, Simulation, plan
 from tests.support.fake.sweep import no_checks
 from tests.support.protection import BEFORE, JOB, PASSWORD, RUNNING, SINCE, VOLUME, choose, job, pod
@@ -299,8 +299,8 @@ def test_a_late_rollback_that_was_begun_without_the_steps_for_edits_resumes(rest
     assert restored.faults(restored=False) == []
 
 
-def test_the_edits_are_chosen_after_the_plans_own_steps_before_the_outage():
-    steps = procedure_for_plan(replace(plan(), steps=own_steps.STEPS)).steps
+def test_the_edits_are_chosen_after_the_plans_custom_steps_before_the_outage():
+    steps = procedure_for_plan(replace(plan(), steps=custom_steps.STEPS)).steps
     assert [step.id() for step in steps if step.phase is Phase.PREPARE][-1] == "StageEdits"
 
 

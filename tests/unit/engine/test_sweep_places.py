@@ -120,7 +120,7 @@ NOTICED: dict[Mutation, tuple[Part, str]] = {
     mutations.no_guard_at_the_start: (Part("api-put-back", "StartEtcd", "engine", "forward"), "under the API server"),
     mutations.no_syncs: (Part("restore", "SwapData", "blackout", "forward"), "torn"),
     mutations.local_success_forgotten: (Part("own-steps", "OwnStep-1", "engine", "forward"), "ran 2 times"),
-    mutations.own_beginning_not_durable: (Part("own-steps", "OwnStep-2", "blackout", "backward"), "was lost"),
+    mutations.custom_beginning_not_durable: (Part("own-steps", "OwnStep-2", "blackout", "backward"), "was lost"),
     mutations.partial_edits_stay: (Part("restore", "SwapData", "power", "backward", "END_EDIT"), ".part"),
     mutations.upload_after_the_last_change: (Part("restore", "SwapData", "power", "forward", "upload"), ".part"),
     mutations.blocker_not_rewritten: (CANCELLED_ROLLBACK, "block"),

@@ -12,7 +12,7 @@ from runbook.base.shell import Script
 from runbook.operate.planning import digest
 from runbook.operate.planning.digest import digest_of, with_digest
 from runbook.operate.view.preview import document as preview
-from runbook.plan.plan import OwnCheck, Plan, Recovery, Snapshot, Ssh, Tools, Verify, Worker
+from runbook.plan.plan import CustomCheck, Plan, Recovery, Snapshot, Ssh, Tools, Verify, Worker
 from runbook.plan.plan_digest import plan_digest
 from runbook.plan.procedure import Procedure
 from runbook.plan.step import Command, RunInputs, Step, Target
@@ -38,7 +38,7 @@ def build_full_plan() -> Plan:
         tools=Tools(upload=Path("/opt/tools")),
         snapshot=replace(base.snapshot, sha256="ab" * 32),
         verify=Verify(
-            secrets=("default/known",), rbac=("clusterrole/x",), checks=(OwnCheck("pay", "local", "true", 5.0),)
+            secrets=("default/known",), rbac=("clusterrole/x",), checks=(CustomCheck("pay", "local", "true", 5.0),)
         ),
     )
 

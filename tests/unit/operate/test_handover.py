@@ -9,7 +9,7 @@ import yaml
 
 from runbook.engine.runs.directory import Run, all_runs
 from runbook.operate.approved_plan import try_load_plan
-from runbook.operate.own_steps.step_runner import OwnStepRunner
+from runbook.operate.custom_steps.step_runner import CustomStepRunner
 from runbook.operate.replay import replay_run
 from runbook.operate.selection.run_selection import list_other_open_runs
 from runbook.plan.finding import Finding, Severity
@@ -17,7 +17,7 @@ from runbook.plan.host_lock import LockHolder
 from runbook.plan.step import Step
 from runbook.plan.transport import Claim
 from tests.support.colleagues import FILE, Colleagues
-from tests.support.own_steps_team import POINTS, SNAPSHOT, pause, step
+from tests.support.custom_steps_team import POINTS, SNAPSHOT, pause, step
 
 pytestmark = pytest.mark.slow
 
@@ -326,10 +326,10 @@ def test_a_step_that_a_colleague_has_ended_is_not_called_a_failure(
     team: Colleagues, is_swept: bool, reference: str
 ) -> None:
     team.write(step("a", run="exit 143") | {"on": "m1"})
-    act = OwnStepRunner.act
+    act = CustomStepRunner.act
 
-    def act_and_lose_the_run(runner: OwnStepRunner, own_step: Step) -> None:
-        act(runner, own_step)
+    def act_and_lose_the_run(runner: CustomStepRunner, custom_step: Step) -> None:
+        act(runner, custom_step)
         run = runner.active_run
         for target in run.executor.nodes:
             team.world.hosts[target.name].put(f"{target.run_dir}/epoch", "9")
@@ -338,7 +338,7 @@ def test_a_step_that_a_colleague_has_ended_is_not_called_a_failure(
             sweeps = {target.name: run.procedure.sweep(target, ()) for target in run.executor.nodes}
             colleague.act(sweeps, "sweep", mock.Mock())
 
-    team.patch.setattr(OwnStepRunner, "act", act_and_lose_the_run)
+    team.patch.setattr(CustomStepRunner, "act", act_and_lose_the_run)
     assert team.stops(code=6) == reference
 
 

@@ -409,7 +409,7 @@ def test_a_script_halts_if_the_cluster_comes_back_during_the_preparation(respond
     assert list_data_in_place(responder) != data
 
 
-def test_an_own_step_that_starts_the_cluster_during_the_preparation_runs_once(responder):
+def test_a_custom_step_that_starts_the_cluster_during_the_preparation_runs_once(responder):
     cluster = WaitingCluster(responder, serves=False, agrees=2)
     step = "  steps: [{name: start, at: before-outage, on: local, run: 'true'}]\n"
     responder.plan_path.write_text(responder.plan_path.read_text() + step)

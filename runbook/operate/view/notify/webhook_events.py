@@ -156,15 +156,15 @@ def _describe_event(event: str, history: RunHistory) -> str:
         messages["unverified"] = "the run was rolled back to the old data, but a check failed"
     if leaves_cluster_down(history):
         messages["complete"] = f"{STILL_DOWN}, although the repair's steps are done"
-    messages |= _with_own_steps(history, messages)
+    messages |= _with_custom_steps(history, messages)
     return messages[event]
 
 
-def _with_own_steps(history: RunHistory, usual: Mapping[str, str]) -> dict[str, str]:
-    """Return the messages that differ because of a plan's own steps. They have no name and no output of a step."""
+def _with_custom_steps(history: RunHistory, usual: Mapping[str, str]) -> dict[str, str]:
+    """Return the messages that differ because of a plan's custom steps. They have no name and no output of a step."""
     messages = {}
-    if history.current_step in history.own_steps:
+    if history.current_step in history.custom_steps:
         messages["unverified"] = "the cluster is restored and verified, but a custom step failed"
-    if any(record.undo_failures for record in history.own_steps.values()):
+    if any(record.undo_failures for record in history.custom_steps.values()):
         messages["rolled-back"] = f"{usual['rolled-back']}, but a custom step must be undone by hand"
     return messages

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator
 from runbook.base.layout import Screen
 from runbook.base.text import columns, listed, plural, printable, visible
 from runbook.operate.outline import RunOutline, StepOutline, outline_run
-from runbook.operate.view.preview import fresh_hosts, own_steps, repair
+from runbook.operate.view.preview import custom_steps, fresh_hosts, repair
 from runbook.operate.view.preview.document import OUTAGE_EFFECTS, list_drop_ins
 from runbook.operate.view.preview.estimate import UNKNOWN
 from runbook.operate.view.preview.never_restored import never_restored
@@ -55,7 +55,7 @@ def render(
         "",
         *(row for line in _format_hosts(outline) for row in screen.wrap(line)),
         *_format_steps(outline, screen, run.procedure.list_idle_steps(checked.plan if checked else plan)),
-        *_format_own_steps(plan, screen),
+        *_format_custom_steps(plan, screen),
         "",
         *(row for line in notes for row in screen.wrap(line)),
         *(checked.closing_lines() if checked else []),
@@ -83,8 +83,8 @@ def _describe_kept(plan: Plan) -> str:
     return fresh_hosts.KEPT if plan.fresh_hosts else "The old data is kept until `runbook finish`."
 
 
-def _format_own_steps(plan: Plan, screen: Screen) -> Iterator[str]:
-    for line in own_steps.format_briefly(plan):
+def _format_custom_steps(plan: Plan, screen: Screen) -> Iterator[str]:
+    for line in custom_steps.format_briefly(plan):
         yield from screen.wrap(line)
 
 

@@ -11,7 +11,7 @@ from runbook.base.shell import Script
 from runbook.base.text import columns, duration, plural, printable, visible
 from runbook.operate.outline import CheckOutline, RunOutline, StepOutline, list_questions, outline_run
 from runbook.operate.registry import wording_of
-from runbook.operate.view.preview import addresses, document, fresh_hosts, own_steps, repair
+from runbook.operate.view.preview import addresses, custom_steps, document, fresh_hosts, repair
 from runbook.operate.view.preview.follow_up import describe_task, list_follow_up_tasks
 from runbook.operate.view.preview.never_restored import never_restored
 from runbook.operate.view.preview.previewed_run import PreviewedRun
@@ -100,7 +100,7 @@ def render(
         *_format_hosts(outline.plan, outline.inputs.absent),
         *_format_impact(plan),
         *_format_steps(outline, scripts),
-        *own_steps.format_definitions(plan),
+        *custom_steps.format_definitions(plan),
         *_format_ending(outline, scripts),
     ]
     if appendix:
@@ -280,9 +280,10 @@ def _format_steps(outline: RunOutline, scripts: ScriptNames) -> list[str]:
 
 
 def _format_step(number: int, step_outline: StepOutline, scripts: ScriptNames) -> list[str]:
-    is_own = step_outline.step.on is Scope.PLAN
+    is_custom = step_outline.step.on is Scope.PLAN
     hosts = (
-        ", ".join(step_outline.hosts) or f"no host: {'its node is absent' if is_own else 'the plan names no workers'}"
+        ", ".join(step_outline.hosts)
+        or f"no host: {'its node is absent' if is_custom else 'the plan names no workers'}"
     )
     lines = [
         f"{number:2}. {step_outline.step.title()}",
@@ -303,7 +304,7 @@ def _format_step(number: int, step_outline: StepOutline, scripts: ScriptNames) -
         lines.append(f"{PAD}no undo: {step_outline.step.remains_after_rollback}")
     undo = _format_actions("undone by", undos, scripts)
     if not (undo or step_outline.step.remains_after_rollback):
-        undo = [f"{PAD}undo: {'the plan has none' if is_own else 'nothing to undo'}"]
+        undo = [f"{PAD}undo: {'the plan has none' if is_custom else 'nothing to undo'}"]
     return [*lines, *undo, *_format_claims("undone when", [part.undone for part in step_outline.hosts.values()])]
 
 

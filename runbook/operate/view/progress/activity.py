@@ -19,7 +19,7 @@ from runbook.operate.advice import explanation, run_commands
 from runbook.operate.advice.measured_outage import FASTER_NEARBY_HINT
 from runbook.operate.registry import wording_of
 from runbook.operate.view.progress import sentences
-from runbook.operate.view.progress.own_commands import describe_own_command
+from runbook.operate.view.progress.custom_commands import describe_custom_command
 from runbook.plan.events import Event
 from runbook.plan.run_status import UNDER_WAY, RunStatus
 from runbook.snapshots.stores.copying import progress
@@ -114,7 +114,9 @@ def describe_activity(tracker: Tracker, now: datetime) -> str:
         is_slow_preparation = progress.advice() and tracker.history.status == RunStatus.PREPARING
         return f"{text}; {FASTER_NEARBY_HINT}" if is_slow_preparation else text
     is_rollback = tracker.command == "rollback" or tracker.history.generation.is_rollback
-    if tracker.plan and (phrase := describe_own_command(tracker.history, tracker.plan, now, is_rollback=is_rollback)):
+    if tracker.plan and (
+        phrase := describe_custom_command(tracker.history, tracker.plan, now, is_rollback=is_rollback)
+    ):
         return phrase
     waiting = tracker.waiting_for()
     return f"waiting for {waiting}" if waiting else ""

@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence
 from runbook.base.clock import seconds_between
 from runbook.base.text import duration, group_hosts_by_message
 from runbook.base.waits import WAITS
+from runbook.engine.runs.custom_steps import CustomStepRecord
 from runbook.engine.runs.entries import StepChange
-from runbook.engine.runs.own_steps import OwnStepRecord
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.advice.findings import MAX_NAMED_HOSTS, format_passed_findings, group_problems, problems_to_read
 from runbook.operate.view.progress.rows import StepRow, describe_objections
@@ -130,8 +130,8 @@ def _format_time(row: StepRow, preposition: str) -> str:
     return f" {preposition} {duration(seconds)}" if seconds >= 0.05 else ""
 
 
-def describe_own_step(record: OwnStepRecord, entry: StepChange, label: str) -> list[str]:
-    """Return the messages about the new state of one of the plan's own steps."""
+def describe_custom_step(record: CustomStepRecord, entry: StepChange, label: str) -> list[str]:
+    """Return the messages about the new state of a custom step."""
     words = (_PAUSE_WORDS if record.step.is_pause else _COMMAND_WORDS).get(entry.to)
     notes = {host: parse_journalled_answer(answer).reason_text for host, answer in entry.saw.items()}
     if entry.to in FINISHED:

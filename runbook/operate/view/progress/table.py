@@ -9,7 +9,7 @@ from rich.text import Text
 
 from runbook.base.text import printable
 from runbook.operate.view.progress.rows import Mark, StepRow
-from runbook.plan.own_step import LOCAL
+from runbook.plan.custom_step import LOCAL
 from runbook.plan.states import FINISHED, StepState
 
 STYLES = {

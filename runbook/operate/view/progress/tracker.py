@@ -36,9 +36,9 @@ from runbook.operate.view.progress.rows import (
 )
 from runbook.operate.view.progress.sentences import (
     describe_controllers_back,
+    describe_custom_step,
     describe_findings,
     describe_outage_change,
-    describe_own_step,
     describe_step,
     describe_wait_limit,
 )
@@ -353,7 +353,7 @@ class Tracker:
             row.finished[host] = entry.time
             if code != 0 and not entry.optional:
                 row.marks[host] = Mark.UNKNOWN if code is None else Mark.NO
-        if entry.step in self.history.own_steps:  # the step's next line reports a failure
+        if entry.step in self.history.custom_steps:  # the step's next line reports a failure
             return [f"  {host}: {entry.said}"] if code == 0 and entry.said else []
         action = _shorten(begun.action) if begun else "a command"
         if code != 0 and row:
@@ -365,9 +365,9 @@ class Tracker:
 
     def _step(self, entry: StepChange) -> list[str]:
         row = self.rows.get(entry.step)
-        record = self.history.own_steps.get(entry.step)
+        record = self.history.custom_steps.get(entry.step)
         if record and row is None:  # a generation has no rows for the undos
-            return describe_own_step(record, entry, "")
+            return describe_custom_step(record, entry, "")
         if entry.step in self._idle_steps and entry.to in UNEVENTFUL:
             return []
         if row is None:
@@ -392,7 +392,7 @@ class Tracker:
                 row.marks = dict.fromkeys(row.marks, Mark.NONE)
             elif record.step.is_pause and row.state not in MARK_BY_FINAL_STATE:
                 row.marks = dict.fromkeys(row.marks, Mark.WAITING)
-            return describe_own_step(record, entry, f"{self.label(row)} ")
+            return describe_custom_step(record, entry, f"{self.label(row)} ")
         label = self.label(row)
         title = row.step.name() if self.brief else row.step.title()
         return describe_step(row, entry, label, title, with_absent=bool(self.history.absent))

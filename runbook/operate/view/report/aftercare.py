@@ -18,7 +18,7 @@ from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.programs import cluster_api, tools
 from runbook.hosts.programs.cluster_api import clusters_in_findings
 from runbook.operate import journalled_stakes
-from runbook.operate.advice import explanation, outdated_plans, own_steps
+from runbook.operate.advice import custom_steps, explanation, outdated_plans
 from runbook.operate.advice.findings import ROLLBACK_CHECK_IDS
 from runbook.operate.advice.outage import describe_last_seen
 from runbook.operate.advice.repair_outcome import leaves_cluster_down
@@ -71,7 +71,7 @@ def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, 
     if not has_restored(history):
         tasks = [{"why": why, "on": "", "command": "", "when": ""} for why in _repair_tasks(history, plan)]
         return [
-            *own_steps.manual_tasks(history, plan),
+            *custom_steps.manual_tasks(history, plan),
             *tasks,
             *extension_of_run(history).list_tasks(history),
             *_cluster_api_tasks(history),
@@ -84,7 +84,7 @@ def list_manual_tasks(history: RunHistory, plan: Plan | None) -> list[dict[str, 
     api_host = find_api_host(plan, inputs) if plan else None
     return [
         *edit_tasks.list_urgent_tasks(history, api_host),
-        *own_steps.manual_tasks(history, plan),
+        *custom_steps.manual_tasks(history, plan),
         *_salvage_tasks(history),
         *hazard_tasks.list_tasks(history, api_host),
         *webhook_tasks.list_tasks(history, api_host),
@@ -200,7 +200,7 @@ def list_open_warnings(history: RunHistory) -> list[dict[str, Any]]:
     """
     if not has_restored(history):
         return _ignored_warnings(history)
-    return [*_ignored_warnings(history), *own_steps.failure_warnings(history), *_check_warnings(history)]
+    return [*_ignored_warnings(history), *custom_steps.failure_warnings(history), *_check_warnings(history)]
 
 
 def _check_warnings(history: RunHistory) -> list[dict[str, Any]]:

@@ -13,7 +13,7 @@ from runbook.engine.runs.journal import Line, head_sha256
 from runbook.engine.runs.run_history import Outage, RunHistory
 from runbook.engine.runs.signing import INTEGRITY_FIELDS, PUBLIC_KEY_FIELD
 from runbook.operate import journalled_stakes
-from runbook.operate.advice import explanation, host_facts, own_steps, repairs, run_commands
+from runbook.operate.advice import custom_steps, explanation, host_facts, repairs, run_commands
 from runbook.operate.advice.host_facts import NOT_FOUND
 from runbook.operate.advice.outage import describe_position
 from runbook.operate.advice.repair_outcome import leaves_cluster_down
@@ -108,8 +108,8 @@ def gather_contents(lines: Sequence[Line], history: RunHistory, plan: Plan | Non
         "other_steps": bool(history.build_with_other_steps),
         "states": [_state_change_document(entry) for entry in history.entries(StateChange)],
         "steps": [_attempt_document(attempt, procedure, history) for attempt in work.attempts],
-        "own_steps": own_steps.build_document(history),
-        "step_output": own_steps.list_output_files(history),
+        "own_steps": custom_steps.build_document(history),
+        "step_output": custom_steps.list_output_files(history),
         "commands": [_command_document(c) for c in work.commands],
         "hosts": _hosts_document(history, work.commands),
         "findings": [
@@ -321,7 +321,7 @@ def _hosts_document(history: RunHistory, commands: Sequence[CommandRecord]) -> d
 
 
 def _attempt_document(attempt: Attempt, procedure: Procedure, history: RunHistory) -> dict[str, Any]:
-    record = history.own_steps.get(attempt.step)
+    record = history.custom_steps.get(attempt.step)
     return {
         "id": attempt.step,
         "name": procedure.name_of_step(attempt.step),

@@ -55,8 +55,8 @@ def render_report(report: Mapping[str, Any], *, with_record: bool = True) -> str
         *_format_remains(report),
     ]
     lines += _section("Steps", table(("step", "", "result", "began", "took", "waited", "commands"), _step_rows(report)))
-    own_steps = [(step["name"], step["at"], step["outcome"]) for step in report["own_steps"]]
-    lines += _section("Custom steps", table(("step", "point", "outcome"), own_steps))
+    custom_steps = [(step["name"], step["at"], step["outcome"]) for step in report["own_steps"]]
+    lines += _section("Custom steps", table(("step", "point", "outcome"), custom_steps))
     output_files = [(output["step"], output["file"]) for output in report["step_output"]]
     lines += _section("Output of the custom steps", table(("step", "file"), output_files))
     lines += _section("Hosts", table(("host", "state", "commands", "failed"), _host_rows(report)))

@@ -10,8 +10,8 @@ from runbook.base.clock import seconds_between
 from runbook.base.errors import RunbookError
 from runbook.base.pasting import Prose
 from runbook.base.text import duration, format_timestamp, listed, printable
+from runbook.engine.runs.custom_steps import CustomStepRecord
 from runbook.engine.runs.directory import EngineProcess, Run
-from runbook.engine.runs.own_steps import OwnStepRecord
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate import approved_plan
 from runbook.operate.advice import run_commands
@@ -123,7 +123,7 @@ def build_content(
         "now-for": now_for,
         "lost": lost,
         "lost-since": lost_since,
-        "steps": [_step_item(row, history.own_steps.get(step_id)) for step_id, row in tracker.rows.items()],
+        "steps": [_step_item(row, history.custom_steps.get(step_id)) for step_id, row in tracker.rows.items()],
         "means": [("", _prose(statement)) for statement in report["outcome"]["statements"]],
         "next": list(_next_items(history, engine, report)),
         "findings": _finding_items(history),
@@ -211,10 +211,10 @@ def _step_title(row: StepRow) -> str:
     return row.step.name()
 
 
-def _step_item(row: StepRow, record: OwnStepRecord | None) -> Item:
+def _step_item(row: StepRow, record: CustomStepRecord | None) -> Item:
     """Return a step: its mark, name and duration, and its hosts if they differ or if there is trouble."""
     css_class, mark = CLASS_AND_MARK[row.state]
-    if record and (item := _describe_unusual_own_step(row, record)):
+    if record and (item := _describe_unusual_custom_step(row, record)):
         return item
     if row.state == StepState.SKIPPED:
         return css_class, str(mark), _step_title(row), "", "skipped: nothing to do"
@@ -229,8 +229,8 @@ def _step_item(row: StepRow, record: OwnStepRecord | None) -> Item:
     return css_class, str(mark), _step_title(row), duration(seconds) if seconds >= 0.05 else "", note
 
 
-def _describe_unusual_own_step(row: StepRow, record: OwnStepRecord) -> Item | None:
-    """Return one of the plan's own steps if it was skipped, pauses, has failed, or lacked a host."""
+def _describe_unusual_custom_step(row: StepRow, record: CustomStepRecord) -> Item | None:
+    """Return a custom step if it was skipped, pauses, has failed, or lacked a host."""
     if row.state == StepState.SKIPPED and record.was_skipped:
         _, mark = CLASS_AND_MARK[row.state]
         note = "skipped on request; it began, but did not succeed" if record.has_begun else "skipped on request"

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from runbook.base.text import list_first_few
 from runbook.hosts.programs.add_ons import AUTOSCALERS
 from runbook.plan.check import Answers
+from runbook.plan.custom_step import BEFORE_CONTROLLERS
 from runbook.plan.finding import SETTLED_BY_RESTORE, Finding, Severity
-from runbook.plan.own_step import BEFORE_CONTROLLERS
 from runbook.plan.plan import Plan
 from runbook.restore.checks.preflight.snapshot_content import ContentCheck
 from runbook.snapshots.etcd_files.format.content import Content

@@ -7,7 +7,7 @@ import pytest
 from runbook.engine.runs import live_history
 from runbook.operate.registry import procedure_of_run
 from runbook.operate.replay import replay
-from tests.support.fake import own_steps
+from tests.support.fake import custom_steps
 from tests.support.fake.sessions import Simulation, plan
 from tests.support.fake.sweep import no_checks
 from tests.support.protection import BEFORE, SINCE, choose
@@ -16,7 +16,7 @@ from tests.support.protection import BEFORE, SINCE, choose
 @pytest.fixture(scope="module")
 def lines():
     no_checks()
-    simulation = Simulation(replace(plan(), steps=own_steps.STEPS), edits=choose(BEFORE, SINCE).packed)
+    simulation = Simulation(replace(plan(), steps=custom_steps.STEPS), edits=choose(BEFORE, SINCE).packed)
     assert simulation.session("forward") == "complete"
     assert simulation.session("backward", silent=["m3"], without=["m3"]) == "rolled-back"
     return simulation.lines

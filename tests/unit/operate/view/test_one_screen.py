@@ -17,10 +17,10 @@ from runbook.operate.planning.digest import with_digest
 from runbook.operate.planning.preflight import PreflightResult
 from runbook.operate.registry import RESTORE
 from runbook.operate.view.preview import checked
-from runbook.operate.view.preview.own_steps import format_announcement
+from runbook.operate.view.preview.custom_steps import format_announcement
 from runbook.operate.view.progress.sentences import describe_findings
+from runbook.plan.custom_step import BEFORE_CONTROLLERS, CustomStep
 from runbook.plan.finding import Finding, Rank, Severity
-from runbook.plan.own_step import BEFORE_CONTROLLERS, OwnStep
 from runbook.plan.plan import Plan, Recovery, StoreLocation
 from runbook.plan.recovery_report import RecoveryReport
 from runbook.plan.services import COMPONENTS
@@ -42,8 +42,8 @@ DAY = 86_400
 STORE = "file:///home/oncall/store"
 PAUSE = "the database team agrees"
 STEPS = (
-    OwnStep("list the volumes", BEFORE_CONTROLLERS, run="true"),
-    OwnStep(PAUSE, BEFORE_CONTROLLERS, pause="ask them"),
+    CustomStep("list the volumes", BEFORE_CONTROLLERS, run="true"),
+    CustomStep(PAUSE, BEFORE_CONTROLLERS, pause="ask them"),
 )
 LOGGED_KEYS = [
     *(f"/registry/minions/{name}".encode() for name in (*NAMES, "w1")),

@@ -17,14 +17,14 @@ from runbook.operate.view.progress.activity import describe_phase
 from runbook.operate.view.progress.tracker import Tracker
 from runbook.operate.view.report import document, html, markdown, terminal
 from runbook.operate.view.status_page.content import build_content
-from runbook.plan.own_step import OwnStep, list_own_steps
+from runbook.plan.custom_step import CustomStep, list_custom_steps
 from runbook.plan.webhook import EVENTS, SecretFrom, Webhook
 
 RUN = "production-eu1-20260409t140000z-abcd"
 MESSAGE = "Ask: do the volumes match?"
 STEPS = (
-    OwnStep("dba agrees", "before-controllers", pause=MESSAGE),
-    OwnStep("hold Argo", "before-controllers", run="x"),
+    CustomStep("dba agrees", "before-controllers", pause=MESSAGE),
+    CustomStep("hold Argo", "before-controllers", run="x"),
 )
 
 
@@ -52,7 +52,7 @@ def late_rollback(second: int, source: str) -> list[Line]:
 
 
 DOWN = [
-    line(0, "run", run=RUN, plan="prod", nodes=["m1"], own_steps=list(map(asdict, list_own_steps(STEPS)))),
+    line(0, "run", run=RUN, plan="prod", nodes=["m1"], own_steps=list(map(asdict, list_custom_steps(STEPS)))),
     state(0, "preparing", "outage"),
     *stop(0),
 ]

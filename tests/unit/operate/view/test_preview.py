@@ -27,7 +27,7 @@ from runbook.operate.view.preview.never_restored import NEVER_RESTORED
 from runbook.operate.view.preview.quoting import ScriptNames, quote
 from runbook.operate.view.preview.text import render
 from runbook.plan.check import CheckStep
-from runbook.plan.plan import Node, OwnCheck, Paths, Plan, Tools, Verify, Worker
+from runbook.plan.plan import CustomCheck, Node, Paths, Plan, Tools, Verify, Worker
 from runbook.plan.procedure import Procedure
 from runbook.plan.step import EMPTY_PROBE, Action, Command, Phase, Probe, RunInputs, Scope, Step, Target, Upload, probe
 from tests.support.fake.sessions import PROCEDURE, plan
@@ -36,8 +36,8 @@ from tests.support.steady import lines_with
 
 RUN_INPUTS = RunInputs(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
 OWN = (
-    OwnCheck("payments answers", "local", "curl -fsS 'https://payments.internal/healthz'"),
-    OwnCheck("several lines", "all", "set -e\necho 'one'\n  echo two"),
+    CustomCheck("payments answers", "local", "curl -fsS 'https://payments.internal/healthz'"),
+    CustomCheck("several lines", "all", "set -e\necho 'one'\n  echo two"),
 )
 
 

@@ -15,7 +15,18 @@ from runbook.plan.file.load import load, load_backup, load_drill, load_fleet, lo
 from runbook.plan.file.pinned import pinned_differences
 from runbook.plan.file.schema import path_of, resolve_ref, schema
 from runbook.plan.file.value_formats import FORMATS
-from runbook.plan.plan import Cluster, Node, OwnCheck, Paths, RestorePlan, Ssh, StoreLocation, Timeouts, Tools, Verify
+from runbook.plan.plan import (
+    Cluster,
+    CustomCheck,
+    Node,
+    Paths,
+    RestorePlan,
+    Ssh,
+    StoreLocation,
+    Timeouts,
+    Tools,
+    Verify,
+)
 from runbook.plan.plan_digest import plan_digest
 from runbook.plan.plan_keys import keys_by_field
 from runbook.plan.webhook import SecretFrom, Webhook
@@ -155,7 +166,7 @@ def test_the_schema_comes_with_the_package() -> None:
 def test_every_field_has_a_key() -> None:
     """Each of the dataclasses' fields can be said in a plan, but for those that are worked out."""
     keys = {key for key, _, _ in every_key()}
-    for kind in (Ssh, Tools, Paths, Timeouts, Cluster, Verify, OwnCheck, Node, Webhook, SecretFrom):
+    for kind in (Ssh, Tools, Paths, Timeouts, Cluster, Verify, CustomCheck, Node, Webhook, SecretFrom):
         for field, key in keys_by_field(kind).items():
             assert key in keys, f"{kind.__name__}.{field}"
 
@@ -209,7 +220,10 @@ spec:
     assert one.tools == Tools("etcdctl", "/opt/etcdutl", Path("/plans/bin"))
     assert one.timeouts == Timeouts(stop=90.0, restore=5400.0)
     assert one.verify.rbac == ("clusterrole/system:node", "role/kube-system/x")
-    assert one.verify.checks == (OwnCheck("answers", "m3", "a\n\tb", 60.0), OwnCheck("other", "local", "true", 5.0))
+    assert one.verify.checks == (
+        CustomCheck("answers", "m3", "a\n\tb", 60.0),
+        CustomCheck("other", "local", "true", 5.0),
+    )
     assert not one.verify.nodes_ready
 
 

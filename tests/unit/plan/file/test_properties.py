@@ -23,8 +23,8 @@ from runbook.plan.object_name import rbac_path, secret_path
 from runbook.plan.plan import (
     NOT_FETCHED_PATH,
     Cluster,
+    CustomCheck,
     Node,
-    OwnCheck,
     Paths,
     Plan,
     RestorePlan,
@@ -199,7 +199,7 @@ def plans(draw: st.DrawFn) -> Plan:
             draw(st.booleans()),
             tuple(f"ns{i}/{draw(labels)}" for i in range(draw(st.integers(0, 2)))),
             tuple(f"clusterrole/{i}:{draw(words)}" for i in range(draw(st.integers(0, 2)))),
-            tuple(OwnCheck(n, draw(spots), draw(lines), draw(durations)) for n in checks),
+            tuple(CustomCheck(n, draw(spots), draw(lines), draw(durations)) for n in checks),
         ),
         notify=tuple(draw(st.lists(webhooks, max_size=2))),
     )  # fmt: skip

@@ -21,7 +21,7 @@ from runbook.hosts.programs import api_leases
 from runbook.plan.check import Check, CheckList, plan_hosts
 from runbook.plan.edits import ChosenEdits, Edit, EditReason
 from runbook.plan.finding import Finding
-from runbook.plan.plan import FreshHosts, OwnCheck, Plan, Snapshot, Tools, Verify
+from runbook.plan.plan import CustomCheck, FreshHosts, Plan, Snapshot, Tools, Verify
 from runbook.plan.step import Command, Result, RunInputs, Target
 from runbook.repair.checks.hosts import RENEWAL_LACKS_SCRIPT
 from runbook.repair.checks.newcomers import BlankHosts
@@ -207,7 +207,7 @@ def after_upload(change: Change, bench: FaultSetup) -> Fault:
 
 
 def failing_check(on: str) -> Fault:
-    return Fault(replace(PLAN, verify=Verify(checks=(OwnCheck("shop", on, "false"),))), replies=[NO])
+    return Fault(replace(PLAN, verify=Verify(checks=(CustomCheck("shop", on, "false"),))), replies=[NO])
 
 
 def edited_settings(old: str, new: str) -> Fault:

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from runbook.control_plane.checks.shell_text import scripts_in
-from runbook.plan.own_step import OwnStep
-from runbook.plan.plan import OwnCheck, RestorePlan, Snapshot, Verify
+from runbook.plan.custom_step import CustomStep
+from runbook.plan.plan import CustomCheck, RestorePlan, Snapshot, Verify
 from runbook.plan.step import RunInputs
 from runbook.restore.checks.local_scripts import LocalScripts
 from runbook.restore.checks.runner import run_locally
@@ -36,8 +36,8 @@ def test_a_check_prefers_this_directory_and_a_step_does_not(tmp_path: Path, monk
     monkeypatch.chdir(tmp_path)
     beside = tmp_path / "prod"
     beside.mkdir()
-    verify = Verify(checks=(OwnCheck("smoke", "local", "sh smoke.sh"),))
-    steps = (OwnStep("pause", "before-outage", run="sh smoke.sh"),)
+    verify = Verify(checks=(CustomCheck("smoke", "local", "sh smoke.sh"),))
+    steps = (CustomStep("pause", "before-outage", run="sh smoke.sh"),)
     plan = RestorePlan("prod", (), verify=verify, steps=steps, snapshot=Snapshot("a", Path("a")), directory=beside)
 
     def missing() -> list[str]:
@@ -57,7 +57,7 @@ def test_a_check_prefers_this_directory_and_a_step_does_not(tmp_path: Path, monk
 
 
 def test_the_dry_run_warns_of_a_missing_script(tmp_path: Path) -> None:
-    plan = replace(PLAN, verify=Verify(checks=(OwnCheck("smoke", "local", "./no-smoke.sh"),)), directory=tmp_path)
+    plan = replace(PLAN, verify=Verify(checks=(CustomCheck("smoke", "local", "./no-smoke.sh"),)), directory=tmp_path)
     (finding,) = [finding for finding in findings(plan=plan) if finding.check == LocalScripts.id()]
     assert finding.severity == "warns"
     assert "./no-smoke.sh" in finding.saw

@@ -6,7 +6,7 @@ import pytest
 
 from runbook.control_plane.checks.shell_text import first_program
 from runbook.plan.check import plan_hosts
-from runbook.plan.own_step import OwnStep
+from runbook.plan.custom_step import CustomStep
 from runbook.plan.plan import Worker
 from runbook.plan.step import RunInputs, Target
 from runbook.restore.checks.runner import run_locally
@@ -17,7 +17,7 @@ BROKEN = "if true; then echo held"
 
 
 def judge(skipped=(), absent=(), **keys):
-    plan = replace(PLAN, workers=(Worker("w1"),), steps=(OwnStep("hold", "before-controllers", **keys),))
+    plan = replace(PLAN, workers=(Worker("w1"),), steps=(CustomStep("hold", "before-controllers", **keys),))
     check, inputs = StepSyntax(), RunInputs(skipped_steps=skipped, absent=absent)
     commands = {host.name: check.host_commands(Target(plan, inputs, host)) for host in plan_hosts(plan)}
     commands[""] = check.local_commands(plan, inputs)

@@ -11,7 +11,7 @@ from runbook.control_plane.checks.facts.host import API_URLS_SCRIPT
 from runbook.hosts.programs.member_questions import status_question
 from runbook.operate.advice.findings import group_problems
 from runbook.plan.finding import Severity
-from runbook.plan.plan import OwnCheck, Plan, Verify
+from runbook.plan.plan import CustomCheck, Plan, Verify
 from runbook.plan.step import Command, Result, Target
 from runbook.plan.timeouts import with_longer_timeout
 from runbook.restore.checks.verify import etcd, restored_data, workloads
@@ -217,10 +217,10 @@ def test_a_failing_verification_is_retried_only_a_limited_number_of_times() -> N
 
 def test_own_checks_run_where_the_plan_says() -> None:
     custom_checks = (
-        OwnCheck("here", "local", "echo on stderr >&2; exit 3", 0.5),
-        OwnCheck("good", "local", 'test "$((1 + 1))" = 2', 0.5),
-        OwnCheck("there", "m3", "false; true", 0.5),
-        OwnCheck("everywhere", "all", "true", 0.5),
+        CustomCheck("here", "local", "echo on stderr >&2; exit 3", 0.5),
+        CustomCheck("good", "local", 'test "$((1 + 1))" = 2', 0.5),
+        CustomCheck("there", "m3", "false; true", 0.5),
+        CustomCheck("everywhere", "all", "true", 0.5),
     )
     plan = replace(PLAN, verify=replace(PLAN.verify, checks=custom_checks))
     here, *finding = [
@@ -283,7 +283,7 @@ def test_an_api_server_that_still_forbids_everything_is_asked_again() -> None:
                 return forbidden
         return result
 
-    custom_check = OwnCheck("answers", "all", "own check", 0.0)
+    custom_check = CustomCheck("answers", "all", "own check", 0.0)
     plan = replace(PLAN, verify=Verify(secrets=("default/known",), checks=(custom_check,)))
     assert not_ok(findings(forbid_at_first, group="verify", plan=plan)) == []
     assert not any(left.values())

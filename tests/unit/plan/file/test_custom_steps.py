@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from runbook.plan.custom_step import CustomStep
 from runbook.plan.file import load as planfile
 from runbook.plan.file.problems import PlanErrors
-from runbook.plan.own_step import OwnStep
 from runbook.plan.plan import Plan
 
 PLAN = """\
@@ -36,9 +36,9 @@ def places_of_errors(*steps: str, head: str = PLAN) -> list[str]:
 def test_every_key_is_read() -> None:
     whole = "name: b, at: after-verify, on: m1, run: true, undo: y, timeout: 2m, onFailure: warn"
     assert read(GOOD, whole, "name: c, at: before-controllers, pause: Ask.").steps == (
-        OwnStep("a", "before-outage", "local", "x", on_failure="halt"),
-        OwnStep("b", "after-verify", "m1", "true", "y", timeout=120, on_failure="warn"),
-        OwnStep("c", "before-controllers", pause="Ask."),
+        CustomStep("a", "before-outage", "local", "x", on_failure="halt"),
+        CustomStep("b", "after-verify", "m1", "true", "y", timeout=120, on_failure="warn"),
+        CustomStep("c", "before-controllers", pause="Ask."),
     )
 
 

@@ -1,4 +1,4 @@
-"""A running command of the plan's own steps, in one phrase: its hosts, its time left, and its latest line."""
+"""A running command of the custom steps, in one phrase: its hosts, its time left, and its latest line."""
 
 from datetime import datetime
 
@@ -6,7 +6,7 @@ from runbook.base.clock import seconds_between
 from runbook.base.text import clipped, duration, list_first_few, printable
 from runbook.engine.runs.run_history import RunHistory, line_time
 from runbook.engine.runs.step_logs import latest_line
-from runbook.plan.own_step import LOCAL
+from runbook.plan.custom_step import LOCAL
 from runbook.plan.plan import Plan
 from runbook.plan.states import StepState
 
@@ -14,9 +14,9 @@ MAX_LINE = 120
 _MAY_BE_RUNNING = (StepState.ACTING, StepState.UNDOING, StepState.UNKNOWN)
 
 
-def describe_own_command(history: RunHistory, plan: Plan, now: datetime, *, is_rollback: bool) -> str | None:
+def describe_custom_command(history: RunHistory, plan: Plan, now: datetime, *, is_rollback: bool) -> str | None:
     """Return the phrase, if the run waits for such a command. An earlier engine may have started it."""
-    for record in history.own_steps.values():
+    for record in history.custom_steps.values():
         if record.state not in _MAY_BE_RUNNING:
             continue
         if record.state != StepState.UNDOING and (is_rollback or record.is_to_skip):

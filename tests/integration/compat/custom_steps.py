@@ -1,4 +1,4 @@
-"""A plan's own steps that leave a trace. The recorder and the tests of paused runs share them."""
+"""A plan's custom steps that leave a trace. The recorder and the tests of paused runs share them."""
 
 HOST_TRACE = "/var/tmp/own-steps"
 LOCAL_TRACE = "own-steps"

@@ -1,4 +1,4 @@
-"""A plan's own steps, and their places in a restore. ``runbook.operate.own_steps.step_runner`` carries them out."""
+"""Custom steps, and their places in a restore. ``runbook.operate.custom_steps.step_runner`` carries them out."""
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
@@ -8,8 +8,8 @@ from runbook.base.shell import load
 from runbook.base.text import clipped
 from runbook.hosts.programs.clients import API_SERVER_NAME
 from runbook.hosts.programs.commands import path_in_run_dir, script
+from runbook.plan.custom_step import AFTER_VERIFY, BEFORE_CONTROLLERS, BEFORE_OUTAGE, LOCAL, CustomStep, ListedStep
 from runbook.plan.generation import FIRST_GENERATION
-from runbook.plan.own_step import AFTER_VERIFY, BEFORE_CONTROLLERS, BEFORE_OUTAGE, LOCAL, ListedStep, OwnStep
 from runbook.plan.plan import Node, Plan, Worker
 from runbook.plan.procedure import Procedure
 from runbook.plan.step import EMPTY_PROBE, Command, Effect, Phase, Probe, Scope, Step, Target, probe
@@ -59,7 +59,7 @@ class PlanStep(Step, base=True):
         """The file in the run's directory by which a later engine ends the step's ``run``."""
         return f"{self.id()}.stop"
 
-    def entry(self, plan: Plan) -> OwnStep:
+    def entry(self, plan: Plan) -> CustomStep:
         """Return the step's entry in the plan, with its time limit filled in."""
         entry = self.listed.find_definition(plan.steps)
         return replace(entry, timeout=entry.timeout or plan.timeouts.command)
@@ -158,7 +158,7 @@ def shell_prefix(target: Target, point: str, kubeconfig: str | None = None) -> t
 
 
 @cache
-def with_own_steps(restore: Procedure, listed: tuple[ListedStep, ...]) -> Procedure:
+def with_custom_steps(restore: Procedure, listed: tuple[ListedStep, ...]) -> Procedure:
     """Return the restore with these steps at their points. A rollback's generation has none of them."""
     first_of_outage = next(step for step in restore.steps if step.phase is Phase.OUTAGE)
     steps: list[Step] = []

@@ -19,8 +19,8 @@ ANY = "any"
 WORKERS = "workers"
 """Those of ``spec.workers``, unless a node has this name."""
 
-OWN_STEPS = "own_steps"
-"""The field of a journal's first line that lists the run's own steps."""
+CUSTOM_STEPS = "own_steps"
+"""The field of a journal's first line that lists the run's custom steps. Stored keys and IDs call them "own steps"."""
 SKIPPED_STEPS = "skipped_steps"
 """The field of a journal's line with the IDs of the steps that ``--skip-step`` has named."""
 _PLAN_STEP_PREFIX = "OwnStep-"
@@ -28,7 +28,7 @@ _ID = re.compile(r"(OwnStep|Pause)-[1-9][0-9]{0,2}")
 
 
 @dataclass(frozen=True)
-class OwnStep:
+class CustomStep:
     """A step that the plan defines. It has either the shell text ``run``, or the message ``pause``."""
 
     name: str
@@ -42,14 +42,14 @@ class OwnStep:
     """Seconds for each of the two commands; 0 for the plan's ``timeouts.command``."""
     on_failure: Literal["halt", "warn"] = "halt"
 
-    def pinned(self) -> OwnStep:
+    def pinned(self) -> CustomStep:
         """Return the step without the keys that ``resume --plan`` may correct."""
-        return OwnStep(self.name, self.at, self.on, pause=self.pause)
+        return CustomStep(self.name, self.at, self.on, pause=self.pause)
 
 
 @dataclass(frozen=True)
 class ListedStep:
-    """An own step as the journal's first line lists it, for readers without the plan. Only the plan has commands."""
+    """A custom step as the journal's first line lists it, for readers without the plan. Only the plan has commands."""
 
     id: str
     name: str
@@ -61,15 +61,15 @@ class ListedStep:
         """False for a pause that ``--pause-at`` has added."""
         return self.id.startswith(_PLAN_STEP_PREFIX)
 
-    def find_definition(self, steps: Sequence[OwnStep]) -> OwnStep:
+    def find_definition(self, steps: Sequence[CustomStep]) -> CustomStep:
         """Return the step as a plan with these steps defines it."""
         if not self.is_in_plan:
-            return OwnStep(self.name, self.at, pause="you asked for it with --pause-at")
+            return CustomStep(self.name, self.at, pause="you asked for it with --pause-at")
         return steps[int(self.id.removeprefix(_PLAN_STEP_PREFIX)) - 1]
 
 
-def list_own_steps(steps: Sequence[OwnStep], pause_at: Collection[str] = ()) -> tuple[ListedStep, ...]:
-    """Return the own steps of a run in their order, with a pause before the steps of each point in ``pause_at``."""
+def list_custom_steps(steps: Sequence[CustomStep], pause_at: Collection[str] = ()) -> tuple[ListedStep, ...]:
+    """Return the custom steps of a run in their order, with a pause before the steps of each point in ``pause_at``."""
     listed_steps = []
     for point_number, point in enumerate(STEP_POINTS, start=1):
         if point in pause_at:
@@ -81,18 +81,18 @@ def list_own_steps(steps: Sequence[OwnStep], pause_at: Collection[str] = ()) -> 
 
 
 def parse_listed_steps(header: Mapping[str, Any]) -> tuple[ListedStep, ...]:
-    """Return the own steps that a journal's first line lists."""
+    """Return the custom steps that a journal's first line lists."""
     return tuple(
         ListedStep(step["id"], step["name"], step["at"], bool(step.get("is_pause")))
-        for step in header.get(OWN_STEPS, ())
+        for step in header.get(CUSTOM_STEPS, ())
     )
 
 
 def header_with_pauses(header: Mapping[str, Any], points: Collection[str]) -> dict[str, Any]:
     """Return a journal's first line as it would be had the run also begun with a pause at each of these points."""
-    steps = dict.fromkeys((*list_own_steps((), points), *parse_listed_steps(header)))
+    steps = dict.fromkeys((*list_custom_steps((), points), *parse_listed_steps(header)))
     ordered_steps = sorted(steps, key=lambda step: STEP_POINTS.index(step.at))
-    return {**header, OWN_STEPS: [asdict(step) for step in ordered_steps]}
+    return {**header, CUSTOM_STEPS: [asdict(step) for step in ordered_steps]}
 
 
 def is_step_listing(value: object) -> bool:

@@ -1,4 +1,4 @@
-"""A plan's own steps, typed on the fake hosts. Local commands run in a real shell."""
+"""A plan's custom steps, typed on the fake hosts. Local commands run in a real shell."""
 
 import io
 import json
@@ -11,7 +11,7 @@ from rich.console import Console
 
 from runbook.engine.runs.directory import all_runs
 from runbook.operate import rollback
-from runbook.operate.advice.host_facts import APART_FROM_OWN_STEPS
+from runbook.operate.advice.host_facts import APART_FROM_CUSTOM_STEPS
 from runbook.operate.approved_plan import try_load_plan
 from runbook.operate.consent.prompt import Consent
 from runbook.operate.registry import RESTORE, procedure_for_plan, procedure_of_run
@@ -22,7 +22,7 @@ from runbook.operate.view.progress.table import build_table
 from runbook.operate.view.progress.tracker import Tracker
 from runbook.plan.finding import Finding, Severity
 from runbook.restore.steps.protect import with_edit_steps
-from tests.support.own_steps_team import POINTS, SNAPSHOT, Team, pause, step
+from tests.support.custom_steps_team import POINTS, SNAPSHOT, Team, pause, step
 
 pytestmark = pytest.mark.slow
 API = {"etcd.yaml", "kube-apiserver.yaml"}
@@ -213,9 +213,9 @@ def test_each_pause_halts_once_before_the_steps_of_its_point(team: Team) -> None
 def test_no_host_is_called_unchanged_after_a_command(team: Team) -> None:
     team.write(step("a"), pause("before-outage"))
     team.stops("--pause-at", "before-outage")
-    assert APART_FROM_OWN_STEPS not in json.dumps(team.status["hosts"])
+    assert APART_FROM_CUSTOM_STEPS not in json.dumps(team.status["hosts"])
     team.runbook("resume", code=4)
-    assert json.dumps(team.status["hosts"]).count(APART_FROM_OWN_STEPS) == 3
+    assert json.dumps(team.status["hosts"]).count(APART_FROM_CUSTOM_STEPS) == 3
 
 
 def test_finish_at_the_last_pause_frees_the_locks(team: Team) -> None:

@@ -1,4 +1,4 @@
-"""Where a plan's own steps stand in each kind of restore."""
+"""Where a plan's custom steps stand in each kind of restore."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -6,18 +6,18 @@ from pathlib import Path
 import pytest
 
 from runbook.base.errors import UsageError
-from runbook.operate.own_steps.step_options import StepOptions
+from runbook.operate.custom_steps.step_options import StepOptions
 from runbook.operate.planning.digest import with_digest
 from runbook.operate.registry import procedure_for_plan
 from runbook.operate.view.preview import summary
+from runbook.plan.custom_step import STEP_POINTS, list_custom_steps
 from runbook.plan.file.load import load
-from runbook.plan.own_step import STEP_POINTS, list_own_steps
 from runbook.plan.plan import RepairPlan, Timeouts
 from runbook.plan.repairs import Restart
 from runbook.plan.step import Phase, RunInputs, Target
+from runbook.restore.custom_steps import with_custom_steps
 from runbook.restore.fresh_hosts.procedure import ON_FRESH_HOSTS
 from runbook.restore.moving.procedure import AT_NEW_ADDRESSES
-from runbook.restore.own_steps import with_own_steps
 from runbook.restore.procedure import PROCEDURE, WITH_UNITS
 
 EXAMPLE = Path(__file__).parents[3] / "plans" / "gitops.yaml"
@@ -25,7 +25,7 @@ EXAMPLE = Path(__file__).parents[3] / "plans" / "gitops.yaml"
 
 @pytest.mark.parametrize("restore", [PROCEDURE, WITH_UNITS, AT_NEW_ADDRESSES, ON_FRESH_HOSTS], ids=lambda p: p.name)
 def test_each_restore_has_the_three_points(restore) -> None:
-    procedure = with_own_steps(restore, list_own_steps((), STEP_POINTS))
+    procedure = with_custom_steps(restore, list_custom_steps((), STEP_POINTS))
     ids = [step.id() for step in procedure.steps]
     assert ids.index("Pause-1") == sum(step.phase is Phase.PREPARE for step in restore.steps)
     assert ids.index("StartApiServers") < ids.index("Pause-2") == ids.index("StartControllers") - 1

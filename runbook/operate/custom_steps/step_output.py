@@ -1,4 +1,4 @@
-"""Bring the output of an own step's commands into their files on this machine."""
+"""Bring the output of a custom step's commands into their files on this machine."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

@@ -10,7 +10,7 @@ from functools import partial
 
 from runbook.engine.runs.journal import Line
 from runbook.engine.runs.run_history import RunHistory
-from runbook.plan.own_step import OwnStep, list_own_steps
+from runbook.plan.custom_step import CustomStep, list_custom_steps
 from runbook.plan.plan import Plan, Worker
 from runbook.plan.step import Command, Result
 from tests.support.fake.hosts import FaultInjector
@@ -18,25 +18,25 @@ from tests.support.fake.shell import Step
 from tests.support.fake.world import FakeHost, World
 
 
-def _command(number: int, at: str, on: str) -> OwnStep:
-    return OwnStep(f"step {number}", at, on, f"note do OwnStep-{number}", f"note undo OwnStep-{number}")
+def _command(number: int, at: str, on: str) -> CustomStep:
+    return CustomStep(f"step {number}", at, on, f"note do OwnStep-{number}", f"note undo OwnStep-{number}")
 
 
 STEPS = (
     _command(1, "before-outage", "local"),
     _command(2, "before-outage", "all"),
     _command(3, "before-controllers", "m2"),
-    OwnStep("ask", "before-controllers", pause="Ask."),
+    CustomStep("ask", "before-controllers", pause="Ask."),
     _command(5, "after-verify", "local"),
 )
 WORKER_STEPS = (
     _command(1, "before-outage", "any"),
     _command(2, "before-outage", "workers"),
     _command(3, "before-controllers", "any"),
-    OwnStep("ask", "before-controllers", pause="Ask."),
+    CustomStep("ask", "before-controllers", pause="Ask."),
 )
 WORKERS = (Worker("w1"), Worker("w2"))
-IDS = tuple(step.id for step in list_own_steps(STEPS))
+IDS = tuple(step.id for step in list_custom_steps(STEPS))
 
 
 @dataclass(frozen=True)

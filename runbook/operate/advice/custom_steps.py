@@ -1,4 +1,4 @@
-"""What to tell of a plan's own steps: where each stands, the ways past one, and the work that is left by hand."""
+"""What to tell of a plan's custom steps: where each stands, the ways past one, and the work that is left by hand."""
 
 from collections.abc import Iterator
 
@@ -7,21 +7,21 @@ from runbook.base.pasting import format_command, format_word
 from runbook.base.redaction import redact
 from runbook.base.state_directory import state_path
 from runbook.base.text import group_hosts_by_message, listed, printable
+from runbook.engine.runs.custom_steps import CustomStepRecord
 from runbook.engine.runs.local_checks import step_directory
-from runbook.engine.runs.own_steps import OwnStepRecord
 from runbook.engine.runs.run_history import RunHistory
 from runbook.engine.runs.step_logs import StepLogs
 from runbook.hosts.commands import as_root
-from runbook.plan.own_step import LOCAL
+from runbook.plan.custom_step import LOCAL
 from runbook.plan.plan import Plan
 from runbook.plan.reason import COMMAND_FAILED, NOT_APPROVED, NOT_DONE, PAUSED
 from runbook.plan.run_status import ROLLBACK_STATUSES, RunStatus
 from runbook.plan.states import StepState
 from runbook.plan.step import RunInputs, Target
-from runbook.restore.own_steps import THIS_MACHINE, shell_prefix
+from runbook.restore.custom_steps import THIS_MACHINE, shell_prefix
 
 
-def outcome_of(record: OwnStepRecord) -> str:
+def outcome_of(record: CustomStepRecord) -> str:
     """Return where a step stands, as a stable word."""
     if record.undo_failures:
         return "undo-by-hand"
@@ -43,38 +43,38 @@ def outcome_of(record: OwnStepRecord) -> str:
 
 
 def build_document(history: RunHistory) -> list[dict[str, str]]:
-    """Return all own steps, for programs."""
+    """Return all custom steps, for programs."""
     return [
         {"id": record.step.id, "name": record.step.name, "at": record.step.at, "outcome": outcome_of(record)}
-        for record in history.own_steps.values()
+        for record in history.custom_steps.values()
     ]
 
 
 def list_output_files(history: RunHistory) -> list[dict[str, str]]:
-    """Return the files on this machine with the output of own steps, each with its step's name."""
+    """Return the files on this machine with the output of custom steps, each with its step's name."""
     return [
         {"step": record.step.name, "file": str(file)}
-        for record in history.own_steps.values()
+        for record in history.custom_steps.values()
         for file in _logs_of(history, record).list_files()
     ]
 
 
-def _logs_of(history: RunHistory, record: OwnStepRecord) -> StepLogs:
+def _logs_of(history: RunHistory, record: CustomStepRecord) -> StepLogs:
     return StepLogs(state_path() / "runs" / history.run_id, record.step)
 
 
 def format_overview(history: RunHistory) -> list[str]:
     """Return a line for each outcome, with its steps."""
     return group_hosts_by_message(
-        (record.step.name, outcome_of(record).replace("-", " ")) for record in history.own_steps.values()
+        (record.step.name, outcome_of(record).replace("-", " ")) for record in history.custom_steps.values()
     )
 
 
-def find_stopping_step(history: RunHistory) -> OwnStepRecord | None:
-    """Return the own step at which the run has stopped on its way forward, if there is one."""
+def find_stopping_step(history: RunHistory) -> CustomStepRecord | None:
+    """Return the custom step at which the run has stopped on its way forward, if there is one."""
     if history.reason not in ("", PAUSED, COMMAND_FAILED, NOT_APPROVED, NOT_DONE):
         return None  # a later halt has a cause of its own
-    record = history.own_steps.get(history.current_step)
+    record = history.custom_steps.get(history.current_step)
     if (
         record
         and not record.is_finished
@@ -86,7 +86,7 @@ def find_stopping_step(history: RunHistory) -> OwnStepRecord | None:
 
 
 def advice_past_step(
-    record: OwnStepRecord, run_id: str, corrected_resume: NextStep, approval: tuple[NextStep, ...]
+    record: CustomStepRecord, run_id: str, corrected_resume: NextStep, approval: tuple[NextStep, ...]
 ) -> tuple[NextStep, ...]:
     """Return the commands that lead past the step. ``approval`` allows the local commands of an adopted run."""
     if record.step.is_pause:
@@ -104,7 +104,7 @@ def advice_past_step(
 
 def with_approved_rollback(history: RunHistory, steps: tuple[NextStep, ...]) -> tuple[NextStep, ...]:
     """After `adopt`, offer each rollback with ``--approve-local`` first, which runs the local undos too."""
-    in_effect = [record for record in history.own_steps.values() if record.is_in_effect]
+    in_effect = [record for record in history.custom_steps.values() if record.is_in_effect]
     if not history.unapproved_digest or not any(record.began_locally for record in in_effect):
         return steps
     offered = []
@@ -123,7 +123,7 @@ def with_approved_rollback(history: RunHistory, steps: tuple[NextStep, ...]) -> 
 def describe_never_run(history: RunHistory) -> str:
     """Name the commands that never ran, or not on all their nodes; "" if there are none."""
     names = []
-    for record in history.own_steps.values():
+    for record in history.custom_steps.values():
         if record.not_run_on_absent_nodes:
             names.append(f"{record.step.name} (on {listed(record.not_run_on_absent_nodes)})")
         elif record.step.is_in_plan and not (record.has_begun or record.has_paused):
@@ -134,7 +134,7 @@ def describe_never_run(history: RunHistory) -> str:
 def describe_not_repeated(history: RunHistory) -> str:
     """Name the steps that a return to the restored data leaves out; "" if the plan has none."""
     names = [
-        f"{record.step.name} ({record.step.at})" for record in history.own_steps.values() if record.step.is_in_plan
+        f"{record.step.name} ({record.step.at})" for record in history.custom_steps.values() if record.step.is_in_plan
     ]
     if not names:
         return ""
@@ -147,7 +147,7 @@ def describe_not_repeated(history: RunHistory) -> str:
 def describe_unapproved_undos(history: RunHistory, plan: Plan) -> str:
     """Name the undos that a rollback without ``--approve-local`` leaves out; "" if there are none."""
     names = []
-    for record in history.own_steps.values():
+    for record in history.custom_steps.values():
         entry = record.step.find_definition(plan.steps)
         if history.unapproved_digest and entry.undo and entry.on == LOCAL and record.is_in_effect:
             names.append(entry.name)
@@ -161,23 +161,23 @@ def describe_unapproved_undos(history: RunHistory, plan: Plan) -> str:
 
 def describe_not_undone(history: RunHistory) -> str:
     """After a rollback, name the steps whose changes remain; "" if there are none."""
-    names = [f"`{record.step.name}`" for record in history.own_steps.values() if record.is_in_effect]
+    names = [f"`{record.step.name}`" for record in history.custom_steps.values() if record.is_in_effect]
     return f"these custom steps were not undone: {', '.join(names)}" if names else ""
 
 
 def require_undone(history: RunHistory, sentences: ClosingSentences, cause: str = "") -> None:
     """Raise Unverified if a rollback has left an undo to a person. ``cause``: why it began by itself."""
-    names = [f"`{record.step.name}`" for record in history.own_steps.values() if record.undo_failures]
+    names = [f"`{record.step.name}`" for record in history.custom_steps.values() if record.undo_failures]
     if names:
         message = f"rolled back, but you must undo {listed(names)} by hand"
-        for record in history.own_steps.values():
+        for record in history.custom_steps.values():
             message = "\n".join([message, *_logs_of(history, record).describe_newest(record.undo_failures, "undo")])
         raise Unverified(f"{message}\n{cause}" if cause else message, reference="undo-by-hand", **sentences)
 
 
 def failure_warnings(history: RunHistory) -> Iterator[dict[str, str]]:
     """Yield an open warning for each failure that ``onFailure: warn`` has let pass."""
-    for record in history.own_steps.values():
+    for record in history.custom_steps.values():
         if record.failures and not history.generation.is_rollback:
             problem = (
                 f"the custom step `{record.step.name}` failed: "
@@ -190,7 +190,7 @@ def failure_warnings(history: RunHistory) -> Iterator[dict[str, str]]:
 
 def manual_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, str]]:
     """Yield the commands that are left to a person, in the order in which to type them."""
-    for record in reversed(history.own_steps.values()):
+    for record in reversed(history.custom_steps.values()):
         for host, reason in record.undo_failures.items():
             shell_text = record.step.find_definition(plan.steps).undo if plan else ""
             task = _build_task(
@@ -199,7 +199,7 @@ def manual_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, s
             yield {"id": "undo-own-step", **task}
     if history.generation.is_rollback or history.status in ROLLBACK_STATUSES:
         return
-    for record in history.own_steps.values():
+    for record in history.custom_steps.values():
         for host in record.not_run_on_absent_nodes:
             shell_text = record.step.find_definition(plan.steps).run if plan else ""
             reason = f"run the custom step `{record.step.name}`, because runbook will not run it later"
@@ -208,7 +208,7 @@ def manual_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, s
 
 
 def _build_task(
-    history: RunHistory, plan: Plan | None, record: OwnStepRecord, host: str, shell_text: str, reason: str
+    history: RunHistory, plan: Plan | None, record: CustomStepRecord, host: str, shell_text: str, reason: str
 ) -> dict[str, str]:
     """Return the task that asks a person to run a step's command by hand.
 

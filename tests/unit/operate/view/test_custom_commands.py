@@ -4,28 +4,28 @@ from datetime import UTC, datetime
 
 import pytest
 
-from runbook.engine.runs.own_steps import OwnStepRecord
+from runbook.engine.runs.custom_steps import CustomStepRecord
 from runbook.engine.runs.run_history import RunHistory
 from runbook.engine.runs.step_logs import StepLogs
-from runbook.operate.view.progress.own_commands import describe_own_command
-from runbook.plan.own_step import OwnStep, list_own_steps
+from runbook.operate.view.progress.custom_commands import describe_custom_command
+from runbook.plan.custom_step import CustomStep, list_custom_steps
 from runbook.plan.plan import RestorePlan, Snapshot
 from runbook.plan.states import StepState
 from runbook.plan.step_output import GAP, decode_recent, make_safe
 
 
 def test_the_view_has_the_time_left_and_the_latest_line(tmp_path):
-    steps = (OwnStep("wait", "before-outage", "m1", "x", timeout=90),)
+    steps = (CustomStep("wait", "before-outage", "m1", "x", timeout=90),)
     plan = RestorePlan("prod", (), snapshot=Snapshot("file:///s", tmp_path), steps=steps)
-    (listed,) = list_own_steps(steps)
-    record = OwnStepRecord(listed, StepState.ACTING)
+    (listed,) = list_custom_steps(steps)
+    record = CustomStepRecord(listed, StepState.ACTING)
     key = "OwnStep-1.do.1.9.0"
     record.apply_line({"event": "begin", "host": "m1", "key": key, "at": "2030-01-01T00:00:00Z"})
     StepLogs(tmp_path, listed).write("m1", key, "first\n10 %\r20 %\n")
-    history = RunHistory({}, own_steps={listed.id: record})
+    history = RunHistory({}, custom_steps={listed.id: record})
     now = datetime(2030, 1, 1, 0, 1, tzinfo=UTC)
-    assert describe_own_command(history, plan, now, is_rollback=False).endswith("30 s left: 20 %")
-    assert describe_own_command(history, plan, now, is_rollback=True) is None
+    assert describe_custom_command(history, plan, now, is_rollback=False).endswith("30 s left: 20 %")
+    assert describe_custom_command(history, plan, now, is_rollback=True) is None
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""A plan's own steps on real hosts."""
+"""A plan's custom steps on real hosts."""
 
 from itertools import islice
 

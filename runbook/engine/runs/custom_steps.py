@@ -1,12 +1,12 @@
-"""What the journal knows of a plan's own steps. Unlike other steps, they belong to the run, and to no generation."""
+"""What the journal knows of a plan's custom steps. Unlike other steps, they belong to the run, and to no generation."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
 from runbook.engine.runs.journal import Line
+from runbook.plan.custom_step import LOCAL, SKIPPED_STEPS, ListedStep, parse_listed_steps
 from runbook.plan.events import Event
-from runbook.plan.own_step import LOCAL, SKIPPED_STEPS, ListedStep, parse_listed_steps
 from runbook.plan.run_status import Trigger
 from runbook.plan.states import FINISHED, NOT_BEGUN, ProbeVerdict, StepState, parse_journalled_answer
 
@@ -15,8 +15,8 @@ PREPARE = "prepare"
 
 
 @dataclass
-class OwnStepRecord:
-    """One own step. Hosts are named as in the journal, where the responder's machine is ``local``."""
+class CustomStepRecord:
+    """One custom step. Hosts are named as in the journal, where the responder's machine is ``local``."""
 
     step: ListedStep
     state: StepState = StepState.PENDING
@@ -123,7 +123,7 @@ class OwnStepRecord:
             self.is_undo_over = ProbeVerdict.UNKNOWN not in verdicts
 
 
-def initial_records(header: Mapping[str, Any]) -> dict[str, OwnStepRecord]:
-    """Return a record for each own step of a new run, by ID, in the order of the run."""
+def initial_records(header: Mapping[str, Any]) -> dict[str, CustomStepRecord]:
+    """Return a record for each custom step of a new run, by ID, in the order of the run."""
     skipped = header.get(SKIPPED_STEPS, ())
-    return {step.id: OwnStepRecord(step, is_to_skip=step.id in skipped) for step in parse_listed_steps(header)}
+    return {step.id: CustomStepRecord(step, is_to_skip=step.id in skipped) for step in parse_listed_steps(header)}

@@ -1,4 +1,4 @@
-"""What a responder may decide about a plan's own steps: ``--pause-at``, ``--skip-step``, and corrected commands."""
+"""What a responder may decide about a plan's custom steps: ``--pause-at``, ``--skip-step``, and corrected commands."""
 
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
@@ -10,8 +10,8 @@ from runbook.engine.runs.directory import Run
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.approved_plan import try_load_plan
 from runbook.operate.registry import procedure_of_run
+from runbook.plan.custom_step import CUSTOM_STEPS, SKIPPED_STEPS, ListedStep, header_with_pauses, list_custom_steps
 from runbook.plan.file.rules import describe_choices
-from runbook.plan.own_step import OWN_STEPS, SKIPPED_STEPS, ListedStep, header_with_pauses, list_own_steps
 from runbook.plan.plan import Plan
 from runbook.plan.run_status import ROLLBACK_STATUSES, RunStatus
 
@@ -43,10 +43,10 @@ class StepOptions:
         raise UsageError(message, reference="step-option", facts=NOTHING_CHANGED, next=(_preview_advice(plan),))
 
     def header_fields(self, plan: Plan) -> dict[str, object]:
-        """Return the fields for the journal's first line. A run without own steps has none."""
+        """Return the fields for the journal's first line. A run without custom steps has none."""
         fields: dict[str, object] = {}
-        if steps := list_own_steps(plan.steps, self.pause_at):
-            fields[OWN_STEPS] = [asdict(step) for step in steps]
+        if steps := list_custom_steps(plan.steps, self.pause_at):
+            fields[CUSTOM_STEPS] = [asdict(step) for step in steps]
         if self.skip:
             fields[SKIPPED_STEPS] = resolve_skipped_steps(plan, self.skip)
         return fields
@@ -57,7 +57,7 @@ NO_OPTIONS = StepOptions()
 
 def resolve_skipped_steps(plan: Plan, names: Sequence[str]) -> list[str]:
     """Return the IDs of the steps that ``--skip-step`` names. Raises UsageError."""
-    ids_by_name = {step.name: step.id for step in list_own_steps(plan.steps)}
+    ids_by_name = {step.name: step.id for step in list_custom_steps(plan.steps)}
     for name in names:
         if name not in ids_by_name:
             hint = describe_choices(name, ids_by_name) if ids_by_name else "the plan has no custom steps"
@@ -68,7 +68,7 @@ def resolve_skipped_steps(plan: Plan, names: Sequence[str]) -> list[str]:
 
 def require_points_ahead(history: RunHistory, points: Sequence[str]) -> None:
     """Raise UsageError if ``resume --pause-at`` names a point at which the run would not stop."""
-    for pause in list_own_steps((), points):
+    for pause in list_custom_steps((), points):
         if history.repairs:
             reason = "only a restore can pause, and this run is a repair"
         elif history.generation.is_rollback or history.status in ROLLBACK_STATUSES:
@@ -89,7 +89,7 @@ def _has_reached(history: RunHistory, pause: ListedStep) -> bool:
     if history.status == RunStatus.COMPLETE:
         return True
     step_ids = [step.id() for step in procedure_of_run(header_with_pauses(history.header, [pause.at])).steps]
-    paused_ids = {step_id for step_id, record in history.own_steps.items() if record.has_paused}
+    paused_ids = {step_id for step_id, record in history.custom_steps.items() if record.has_paused}
     return any(history.has_begun(step_id) or step_id in paused_ids for step_id in step_ids[step_ids.index(pause.id) :])
 
 
@@ -103,7 +103,7 @@ def require_step_edits_allowed(run: Run, history: RunHistory, approved_plan: Pla
         return
     current_plan = try_load_plan(run, history) or approved_plan
     faults = []
-    for record in history.own_steps.values():
+    for record in history.custom_steps.values():
         old_step = record.step.find_definition(current_plan.steps)
         new_step = record.step.find_definition(corrected_plan.steps)
         if record.has_succeeded and new_step.run != old_step.run:

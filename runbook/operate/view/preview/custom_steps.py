@@ -1,11 +1,11 @@
-"""A plan's own steps in the preview, and above the confirmation prompt."""
+"""A plan's custom steps in the preview, and above the confirmation prompt."""
 
 from collections.abc import Collection
 
 from runbook.base.layout import Screen
 from runbook.base.text import clipped, duration, printable
 from runbook.operate.view.preview.summary_rows import SummaryRow, format_rows
-from runbook.plan.own_step import list_own_steps
+from runbook.plan.custom_step import list_custom_steps
 from runbook.plan.plan import Plan
 
 BRIEF_LENGTH = 80
@@ -15,7 +15,7 @@ BRIEF_LENGTH = 80
 def format_briefly(plan: Plan) -> list[str]:
     """Return one line for each step, so that the short preview stays a page."""
     lines = []
-    for step in list_own_steps(plan.steps):
+    for step in list_custom_steps(plan.steps):
         entry = step.find_definition(plan.steps)
         undo = f"  (undo: {_shorten(entry.undo)})" if entry.undo else ""
         text = f"$ {_shorten(entry.run)}{undo}" if entry.run else f"a pause: {_shorten(entry.pause)}"
@@ -31,7 +31,7 @@ def _shorten(text: str) -> str:
 def format_definitions(plan: Plan) -> list[str]:
     """Return each step with its text, in the order of the run. No line is wrapped: they are shell text."""
     lines = []
-    for step in list_own_steps(plan.steps):
+    for step in list_custom_steps(plan.steps):
         entry = step.find_definition(plan.steps)
         facts = [entry.at]
         if entry.run:
@@ -50,7 +50,7 @@ def format_definitions(plan: Plan) -> list[str]:
 def format_announcement(plan: Plan, pause_at: Collection[str], skip: Collection[str], screen: Screen) -> str:
     """Return the lines that name the steps of this run by point, before its prompt; "" if it has none."""
     by_point: dict[str, list[str]] = {}
-    for step in list_own_steps(plan.steps, pause_at):
+    for step in list_custom_steps(plan.steps, pause_at):
         name = step.name
         if not step.is_in_plan:
             name = "a pause"

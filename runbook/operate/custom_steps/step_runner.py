@@ -1,4 +1,4 @@
-"""Carry out and undo a plan's own steps, behind the same state machine as every other step."""
+"""Carry out and undo a plan's custom steps, behind the same state machine as every other step."""
 
 import contextlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -7,24 +7,24 @@ from pathlib import Path
 from runbook.base.errors import HostLocked, Refused
 from runbook.engine.executor import ActionSender
 from runbook.engine.run_handle import RunHandle
+from runbook.engine.runs.custom_steps import PREPARE, CustomStepRecord
 from runbook.engine.runs.host_records import COMMAND_KEY, MAX_COMMANDS_PER_HOST, UNDO_STATES
 from runbook.engine.runs.journal import Line
 from runbook.engine.runs.local_checks import step_directory
-from runbook.engine.runs.own_steps import PREPARE, OwnStepRecord
 from runbook.engine.runs.step_logs import StepLogs
 from runbook.hosts.programs.clients import kubectl
-from runbook.operate.advice import own_steps
-from runbook.operate.own_steps.step_hosts import StepHosts, choose_hosts
-from runbook.operate.own_steps.step_output import OutputRecorder, fetch_outputs, with_live_output
+from runbook.operate.advice import custom_steps
+from runbook.operate.custom_steps.step_hosts import StepHosts, choose_hosts
+from runbook.operate.custom_steps.step_output import OutputRecorder, fetch_outputs, with_live_output
+from runbook.plan.custom_step import LOCAL, CustomStep
 from runbook.plan.events import Event
-from runbook.plan.own_step import LOCAL, OwnStep
 from runbook.plan.reason import COMMAND_FAILED, NO_ANSWER, NOT_APPROVED, NOT_DONE, PAUSED, Reason
 from runbook.plan.run_status import RunStatus, Trigger
 from runbook.plan.states import READY, YES, HostAnswer, HostAnswers, ProbeVerdict, StepState
 from runbook.plan.step import Action, Command, Result, Step, Target
 from runbook.plan.time_limit import STEP_TIMEOUT_SETTING, TIMED_OUT, TimeLimit, describe_timeout
 from runbook.plan.transport import CommandRecorder, FileChunk
-from runbook.restore.own_steps import PlanStep
+from runbook.restore.custom_steps import PlanStep
 
 RunLocally = Callable[[Command, Path], Result]
 _UNAPPROVED = HostAnswer(
@@ -43,8 +43,8 @@ _UNRECORDED = HostAnswer(
 )
 
 
-class OwnStepRunner:
-    """The work behind one own step; implements :class:`runbook.engine.lifecycle.StepRunner`.
+class CustomStepRunner:
+    """The work behind one custom step; implements :class:`runbook.engine.lifecycle.StepRunner`.
 
     A host shows by a marker file that its command has succeeded. For this machine, only the journal does. So the hosts
     get their copies before and after a local command, and another machine neither repeats it nor misses its undo.
@@ -61,14 +61,14 @@ class OwnStepRunner:
         self._logs = StepLogs(active_run.journal.path.parent, step.listed)
 
     @property
-    def entry(self) -> OwnStep:
+    def entry(self) -> CustomStep:
         """The step as the plan has it now."""
         return self.step.entry(self.active_run.approved_plan)
 
     @property
-    def record(self) -> OwnStepRecord:
+    def record(self) -> CustomStepRecord:
         """What the journal says of the step."""
-        return self.active_run.history.own_steps[self.step.id()]
+        return self.active_run.history.custom_steps[self.step.id()]
 
     @property
     def is_undo_owed(self) -> bool:
@@ -273,16 +273,16 @@ class OwnStepRunner:
 
 
 @contextlib.contextmanager
-def report_own_step_undos(active_run: RunHandle, command: str) -> Iterator[None]:
-    """If a rollback ends in here, also an automatic one, let the command say what remains of the own steps."""
+def report_custom_step_undos(active_run: RunHandle, command: str) -> Iterator[None]:
+    """If a rollback ends in here, also an automatic one, let the command say what remains of the custom steps."""
     was_rolled_back = active_run.status is RunStatus.ROLLED_BACK
     is_retry = command == "rollback" and active_run.history.can_retry_undos
     try:
         yield
     except (Refused, HostLocked) as error:
         if active_run.status is RunStatus.ROLLED_BACK and not was_rolled_back:
-            own_steps.require_undone(active_run.history, active_run.describe_situation(), cause=error.message)
-            error.facts = own_steps.describe_not_undone(active_run.history) or error.facts
+            custom_steps.require_undone(active_run.history, active_run.describe_situation(), cause=error.message)
+            error.facts = custom_steps.describe_not_undone(active_run.history) or error.facts
         raise
     if active_run.status is RunStatus.ROLLED_BACK and (is_retry or not was_rolled_back):
-        own_steps.require_undone(active_run.history, active_run.describe_situation())
+        custom_steps.require_undone(active_run.history, active_run.describe_situation())

@@ -1,4 +1,4 @@
-"""A team whose plan has its own steps, on fake hosts."""
+"""A team whose plan has custom steps, on fake hosts."""
 
 import json
 from dataclasses import replace
@@ -10,8 +10,8 @@ from runbook.operate.operation import EtcdOperation
 from runbook.plan.step import Command, Result
 from runbook.plan.transport import HOST_LOCK_PATH
 from tests.support.driver.fake import PLAN, FakeDriver
+from tests.support.fake.custom_steps import StepLedger
 from tests.support.fake.hosts import FakeHosts
-from tests.support.fake.own_steps import StepLedger
 from tests.support.fake.takeover import reachable_by_address
 from tests.support.fake.world import World
 

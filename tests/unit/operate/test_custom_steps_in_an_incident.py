@@ -1,4 +1,4 @@
-"""Own steps with absent hosts, failed undos, and output that somebody needs. Typed on the fake hosts."""
+"""Custom steps with absent hosts, failed undos, and output that somebody needs. Typed on the fake hosts."""
 
 import shlex
 from pathlib import Path
@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from runbook.engine.runs.directory import all_runs
+from tests.support.custom_steps_team import Team, pause, step
 from tests.support.fake.hosts import FaultInjector
-from tests.support.own_steps_team import Team, pause, step
 
 pytestmark = pytest.mark.slow
 

@@ -1,0 +1,1 @@
+"""Run, skip and undo a plan's custom steps."""

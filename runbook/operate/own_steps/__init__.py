@@ -1,1 +1,0 @@
-"""Run, skip and undo a plan's own steps."""
