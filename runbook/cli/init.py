@@ -28,7 +28,7 @@ from runbook.plan.plan import Ssh, StoreLocation
 from runbook.triage.plan_writing import protection, shared_plan
 from runbook.triage.plan_writing.fresh_hosts import can_read
 from runbook.triage.plan_writing.init import GeneratedPlan, InitRequest, make_plan, parse_login, resolve_tools_directory
-from runbook.triage.plan_writing.origin import Origin
+from runbook.triage.plan_writing.origin import OriginPlan
 from runbook.triage.plan_writing.output_file import require_writable, write
 from runbook.triage.plan_writing.plan_hosts import list_plan_hosts, login_for_other_hosts
 
@@ -232,11 +232,11 @@ def _load_backup(file: Path) -> Backup:
     return replace(backup, signed_by=signers)
 
 
-def _load_origin(file: Path, login_options: LoginOptions) -> Origin:
+def _load_origin(file: Path, login_options: LoginOptions) -> OriginPlan:
     """Load the restore plan that new machines take their source and steps from."""
     if planfile.is_backup(file):
         raise click.UsageError("with --fresh-hosts, give --snapshot your restore plan or the store's URL")
-    origin = Origin.from_plan(planfile.load(file).as_restore, login_options)
+    origin = OriginPlan.from_plan(planfile.load(file).as_restore, login_options)
     if not can_read(origin.source):
         raise click.UsageError(
             f"new machines cannot restore {origin.plan.snapshot.source}; in a copy of {file}, set spec.snapshot.from "

@@ -16,7 +16,7 @@ from runbook.plan.file.problems import PlanErrors
 from runbook.plan.login_options import LoginOptions
 from runbook.plan.plan import RestorePlan
 from runbook.triage.plan_writing.init import InitRequest
-from runbook.triage.plan_writing.origin import Origin
+from runbook.triage.plan_writing.origin import OriginPlan
 
 PLAN_VARIABLE = "RUNBOOK_PLAN"
 
@@ -32,7 +32,7 @@ def find_team_plan(typed_plan: Path | None, hosts: Sequence[str]) -> Path | None
 
 def with_team_plan(request: InitRequest, file: Path, typed_login: LoginOptions) -> InitRequest:
     """Fill in from the plan what was not typed. Raises PlanErrors, and Refused if it is only for another machine."""
-    origin = Origin.from_plan(_load_restore_plan(file), typed_login, request.snapshot)
+    origin = OriginPlan.from_plan(_load_restore_plan(file), typed_login, request.snapshot)
     require_local_node_is_here(origin.plan)
     return replace(
         request,

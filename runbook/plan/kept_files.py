@@ -9,7 +9,7 @@ REMOVE_EVERYTHING = ("everything",)
 """In the place of the names to remove: all directories of the run, also with what was kept there for an earlier run."""
 
 
-class Evidence(Enum):
+class RemovalReason(Enum):
     """Why a directory may be removed."""
 
     NOTHING_LOST = auto()
@@ -56,7 +56,7 @@ class Verdict:
 
     host: str
     name: str
-    ground: Evidence | KeepReason
+    ground: RemovalReason | KeepReason
 
 
 @dataclass(frozen=True)

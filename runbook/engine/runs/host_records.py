@@ -57,7 +57,7 @@ class MissingLine:
 
 
 @dataclass(frozen=True)
-class Evidence:
+class UnrecordedSteps:
     """Steps that hosts have started, or started to undo, but that the journal lacks, with those hosts.
 
     ``begun_by_too_few_hosts``: steps that too few hosts report.
@@ -85,7 +85,7 @@ class Evidence:
 
 def gather_evidence(
     commands: Mapping[str, Sequence[str]], history: RunHistory, steps: Sequence[Step], nodes: Sequence[Target] = ()
-) -> Evidence:
+) -> UnrecordedSteps:
     """Compare the commands started on each host with the journal. Absent nodes are recorded separately.
 
     ``nodes`` are those that take part. Without them, every host in ``commands`` counts for every step.
@@ -117,7 +117,7 @@ def gather_evidence(
             hosts_by_step = undo_begun if len(undoing_on) >= majority else doubtful
             known_hosts = hosts_by_step.get(step, [])
             hosts_by_step[step] = known_hosts + [host for host in undone_on if host not in known_hosts]
-    return Evidence(begun, undo_begun, doubtful, {step.id(): step.name() for step in steps})
+    return UnrecordedSteps(begun, undo_begun, doubtful, {step.id(): step.name() for step in steps})
 
 
 def _hosts_with_command(
@@ -177,7 +177,7 @@ def missing_command_lines(commands: Mapping[str, Sequence[str]], history: RunHis
     ]
 
 
-def evidence_lines(evidence: Evidence, history: RunHistory, steps: Sequence[Step]) -> list[MissingLine]:
+def evidence_lines(evidence: UnrecordedSteps, history: RunHistory, steps: Sequence[Step]) -> list[MissingLine]:
     """Return the lines that add the evidence to the journal, in order."""
     is_undoing = _is_undoing(history) or bool(evidence.undo_begun)
     newest = next((step for step in reversed(steps) if step.id() in evidence.begun), None)
@@ -198,7 +198,9 @@ def evidence_lines(evidence: Evidence, history: RunHistory, steps: Sequence[Step
     return missing_lines
 
 
-def _choose_status(evidence: Evidence, history: RunHistory, newest: Step | None, *, is_undoing: bool) -> RunStatus:
+def _choose_status(
+    evidence: UnrecordedSteps, history: RunHistory, newest: Step | None, *, is_undoing: bool
+) -> RunStatus:
     """Return the run's status in view of the evidence, in which ``newest`` is the last step that has begun."""
     if evidence.undo_begun and history.status not in ROLLBACK_STATUSES:
         return RunStatus.ROLLING_BACK
@@ -213,7 +215,7 @@ def _choose_status(evidence: Evidence, history: RunHistory, newest: Step | None,
 
 
 def _step_lines(
-    evidence: Evidence, history: RunHistory, step_ids: Sequence[str], newest: str, *, is_undoing: bool
+    evidence: UnrecordedSteps, history: RunHistory, step_ids: Sequence[str], newest: str, *, is_undoing: bool
 ) -> list[MissingLine]:
     """Return lines for all steps up to the newest one that was started.
 

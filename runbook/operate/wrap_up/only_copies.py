@@ -13,7 +13,7 @@ from runbook.operate.before_the_run import hosts_with_other_data, voters_before_
 from runbook.plan import check_ids
 from runbook.plan.generation import generation_tag
 from runbook.plan.hidden_directories import HiddenDirectory, repair_tag
-from runbook.plan.kept_files import MANIFESTS_ENDING, Evidence, KeepReason, Verdict
+from runbook.plan.kept_files import MANIFESTS_ENDING, KeepReason, RemovalReason, Verdict
 from runbook.plan.observations import LossFigures
 from runbook.plan.repair_order import nodes_discarding_writes
 from runbook.plan.run_status import ROLLBACK_STATUSES
@@ -39,18 +39,18 @@ def judge_directories(history: RunHistory) -> list[Verdict]:
 def list_removable(run_id: str, verdicts: Sequence[Verdict], host: str) -> list[str]:
     """Return the names that `finish` may remove on a host. Copies of manifests are no data, and need no evidence."""
     grounds = {verdict.name: verdict.ground for verdict in verdicts if verdict.host == host}
-    names = [name for name, ground in grounds.items() if isinstance(ground, Evidence)]
+    names = [name for name, ground in grounds.items() if isinstance(ground, RemovalReason)]
     manifests = f"{run_id}{MANIFESTS_ENDING}"
     return names if manifests in grounds else [*names, manifests]
 
 
-def _judge_repair(history: RunHistory, host: str) -> Iterator[tuple[str, Evidence | KeepReason]]:
+def _judge_repair(history: RunHistory, host: str) -> Iterator[tuple[str, RemovalReason | KeepReason]]:
     for index, repair in enumerate(history.repairs):
         if repair.changes_members and repair.target == host:
             yield HiddenDirectory.OLD.name_for(repair_tag(history.run_id, index)), _judge_former_member(history, host)
 
 
-def _judge_former_member(history: RunHistory, host: str) -> Evidence | KeepReason:
+def _judge_former_member(history: RunHistory, host: str) -> RemovalReason | KeepReason:
     """Judge the data that a repair has set aside.
 
     A voter that only shared the history of a serving quorum has no write that the quorum lacks, even if its disk is
@@ -59,24 +59,24 @@ def _judge_former_member(history: RunHistory, host: str) -> Evidence | KeepReaso
     if history.is_given_up or host in history.absent:
         return KeepReason.LEFT_HALF_WAY
     if host in nodes_discarding_writes(history.repairs):
-        return Evidence.LOSS_ACCEPTED
+        return RemovalReason.LOSS_ACCEPTED
     if host in hosts_with_other_data(history):
         return KeepReason.UNCOMPARED
     if any(finding.check == check_ids.NEWER_DATA and finding.host == host for finding in history.findings):
-        return Evidence.NOTHING_LOST
+        return RemovalReason.NOTHING_LOST
     voters = voters_before_repair(history)
     if voters and host in (*voters.serving, *voters.down):
-        return Evidence.IN_QUORUM
+        return RemovalReason.IN_QUORUM
     return KeepReason.UNCOMPARED
 
 
-def _judge_restore(history: RunHistory, host: str) -> Iterator[tuple[str, Evidence | KeepReason]]:
+def _judge_restore(history: RunHistory, host: str) -> Iterator[tuple[str, RemovalReason | KeepReason]]:
     generations = {generation.generation.number: generation for generation in _list_generations(history)}
     for number in range(history.generation_count + 1):
         tag = generation_tag(history.run_id, number)
         generation = generations.get(number)  # a rollback can be abandoned only before it has served
         if not (generation and generation.may_have_served):
-            yield HiddenDirectory.DISCARDED.name_for(tag), Evidence.NEVER_SERVED
+            yield HiddenDirectory.DISCARDED.name_for(tag), RemovalReason.NEVER_SERVED
         elif history.status in ROLLBACK_STATUSES and not history.generation.is_rollback:
             # On new machines, and in an unsigned run, data is swapped back although clients have used it.
             yield HiddenDirectory.DISCARDED.name_for(tag), KeepReason.UNCOMPARED
@@ -116,7 +116,7 @@ def _list_nodes_left_half_way(history: RunHistory) -> list[str]:
     return nodes
 
 
-def _judge_set_aside_data(history: RunHistory, generation: RunHistory, host: str) -> Evidence | KeepReason:
+def _judge_set_aside_data(history: RunHistory, generation: RunHistory, host: str) -> RemovalReason | KeepReason:
     """Judge the data that one generation of the run has set aside on a host."""
     number = generation.generation.number
     counts = history.counts_by_generation.get(number, [])
@@ -128,32 +128,32 @@ def _judge_set_aside_data(history: RunHistory, generation: RunHistory, host: str
         if host in wanted.passed_over or (host in wanted.with_data and generation is history):
             return KeepReason.NOT_BROUGHT_BACK
         if host in wanted.with_data and is_in_place and (comparisons or not counts):
-            return Evidence.BROUGHT_BACK
+            return RemovalReason.BROUGHT_BACK
 
     grounds = [_judge_comparison(generation, count, counts, host) for count in comparisons]
-    evidence = next((ground for ground in grounds if isinstance(ground, Evidence)), None)
+    evidence = next((ground for ground in grounds if isinstance(ground, RemovalReason)), None)
     return evidence or (grounds[-1] if grounds else KeepReason.UNCOMPARED)
 
 
 def _judge_comparison(
     generation: RunHistory, count: LossCount, counts: Sequence[LossCount], host: str
-) -> Evidence | KeepReason:
+) -> RemovalReason | KeepReason:
     """Judge a host's data by one of the generation's ``counts``, which has compared it with the data that is served."""
     accepted = journalled_stakes.accepted_stakes(generation) or Stakes()
     if any(host in cluster.hosts for cluster in count.other_clusters):
         was_shown = accepted.uncompared is not None and host in accepted.hosts
-        return Evidence.LOSS_ACCEPTED if was_shown else KeepReason.OTHER_CLUSTER
+        return RemovalReason.LOSS_ACCEPTED if was_shown else KeepReason.OTHER_CLUSTER
     lost = _find_lost_objects(count)
     if lost is None:
         return KeepReason.UNCOMPARED
     if not lost.has_objects:
-        return Evidence.NOTHING_LOST
+        return RemovalReason.NOTHING_LOST
     if _has_unaccepted_writes(generation, count, accepted):
         return KeepReason.UNACCEPTED
     # The member that is counted may be one that has returned, with no more than the others had.
     equals = [other for other in counts if isinstance(count.amount, Counted) and other.revision >= count.revision > 0]
     if any(_was_shown(generation, candidate, accepted) for candidate in (count, *equals)):
-        return Evidence.LOSS_ACCEPTED
+        return RemovalReason.LOSS_ACCEPTED
     return KeepReason.UNACCEPTED
 
 

@@ -49,7 +49,7 @@ _BUILT_IN_MANAGERS = (*KUBERNETES_MANAGERS, "clusterrole-aggregation-controller"
 INSTANCE_LABEL = "app.kubernetes.io/instance"
 
 
-class Origin(Enum):
+class WriteOrigin(Enum):
     """What a write is, as far as it can be told without the writes around it."""
 
     CHANGE = auto()
@@ -59,10 +59,13 @@ class Origin(Enum):
     """A write of a custom resource that no deployment tool has made."""
 
 
-class Evidence(NamedTuple):
-    """``manager`` is "" if the writer is unknown. ``metadata`` is that of the written or the deleted object."""
+class WriteEvidence(NamedTuple):
+    """What one write shows about who has made it.
 
-    origin: Origin
+    ``manager`` is "" if the writer is unknown. ``metadata`` is that of the written or the deleted object.
+    """
+
+    origin: WriteOrigin
     manager: str = ""
     metadata: Metadata = Metadata()
     time: int = 0
@@ -110,14 +113,14 @@ class Witness:
         self._read_value = read_value
         self._read_metadata = lru_cache(maxsize=1024)(self._parse_metadata)
 
-    def examine(self, event: LogEvent) -> Evidence:
+    def examine(self, event: LogEvent) -> WriteEvidence:
         """Return what the log shows about a write."""
         return self._examine_deletion(event) if event.verb in DELETION_VERBS else self._examine_put(event)
 
     def _parse_metadata(self, entry: int, key: bytes) -> Metadata | None:
         return parse_metadata(self._read_value(entry, key)) if entry else None
 
-    def _examine_deletion(self, event: LogEvent) -> Evidence:
+    def _examine_deletion(self, event: LogEvent) -> WriteEvidence:
         previous = self._read_metadata(event.previous_entry, event.key)
         marked = self._read_metadata(event.entry, event.key) if event.verb == "terminate" else None
         metadata = marked or previous or Metadata()
@@ -126,14 +129,16 @@ class Witness:
         is_controllers_kind = kind in _KINDS_OF_CONTROLLERS and kind != "nodes" and not _list_tools(metadata)
         is_api_servers = {manager.name for manager in metadata.managers} == {"kube-apiserver"} and _is_custom(kind)
         if is_later_step or is_controllers_kind or is_api_servers or is_made_by(kind, list(metadata.owners)):
-            return Evidence(Origin.CONSEQUENCE, "", metadata)
-        return Evidence(Origin.OPERATOR if _is_operators_record(kind, metadata) else Origin.CHANGE, "", metadata)
+            return WriteEvidence(WriteOrigin.CONSEQUENCE, "", metadata)
+        return WriteEvidence(
+            WriteOrigin.OPERATOR if _is_operators_record(kind, metadata) else WriteOrigin.CHANGE, "", metadata
+        )
 
-    def _examine_put(self, event: LogEvent) -> Evidence:
+    def _examine_put(self, event: LogEvent) -> WriteEvidence:
         metadata = self._read_metadata(event.entry, event.key) or Metadata()
         kind = kind_of(event.key)
         if kind in _KINDS_OF_CONTROLLERS and not _list_tools(metadata):
-            return Evidence(Origin.CONSEQUENCE, "", metadata)
+            return WriteEvidence(WriteOrigin.CONSEQUENCE, "", metadata)
         writer = self._find_writer(event, metadata)
         is_in_run = any(manager.name == RUNBOOK_MANAGER for manager in metadata.managers)
         if is_in_run and writer.name == "kubectl" and not writer.subresource:
@@ -143,16 +148,16 @@ class Witness:
         previous = self._read_metadata(event.previous_entry, event.key) or metadata
         is_status_update = writer.subresource == "status" and previous.content == metadata.content
         if is_status_update or _is_by_kubernetes(event, writer) or self._leaves_content(event):
-            origin = Origin.CONSEQUENCE
+            origin = WriteOrigin.CONSEQUENCE
         elif find_tool(writer.name) or writer in _list_appliers(metadata):
-            origin = Origin.CHANGE
+            origin = WriteOrigin.CHANGE
         elif kind in _KINDS_OF_CONTROLLERS:
-            origin = Origin.CONSEQUENCE
+            origin = WriteOrigin.CONSEQUENCE
         elif (writer.name and _is_custom(kind)) or _is_operators_record(kind, metadata):
-            origin = Origin.CHANGE if _takes_deployed_field(metadata, previous) else Origin.OPERATOR
+            origin = WriteOrigin.CHANGE if _takes_deployed_field(metadata, previous) else WriteOrigin.OPERATOR
         else:
-            origin = Origin.CHANGE
-        return Evidence(origin, writer.name, metadata, writer.time)
+            origin = WriteOrigin.CHANGE
+        return WriteEvidence(origin, writer.name, metadata, writer.time)
 
     def _find_writer(self, event: LogEvent, metadata: Metadata) -> FieldManager:
         """Return the field manager that has written a value."""

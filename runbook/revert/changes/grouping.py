@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from runbook.plan.deployment_tools import HELM, KUBECTL, PULUMI, find_tool
 from runbook.revert.changes.change import DEFINITIONS, Application, Change, find_namespace
-from runbook.revert.changes.evidence import APPLY_SET, SCALER, Evidence, Origin, Witness
+from runbook.revert.changes.evidence import APPLY_SET, SCALER, Witness, WriteEvidence, WriteOrigin
 from runbook.revert.changes.releases import Releases, parse_record
 from runbook.revert.changes.values import ReadValue
 from runbook.revert.merge.marks import RUNBOOK_MANAGER
@@ -195,14 +195,14 @@ class _Grouper:
         if not (is_needed or is_helm_at_work or record):
             return False
         evidence = self._witness.examine(event)
-        if evidence.origin is Origin.CONSEQUENCE and not (record and evidence.manager):
+        if evidence.origin is WriteOrigin.CONSEQUENCE and not (record and evidence.manager):
             return False
         if record and evidence.manager != RUNBOOK_MANAGER:
             self._releases.add_record(record, event, evidence)
             return True
         if self._releases.add_object(event, evidence):
             return True
-        if evidence.origin is Origin.OPERATOR:
+        if evidence.origin is WriteOrigin.OPERATOR:
             self._custom_writes.append((event, evidence.manager))
             return False
         is_hook = find_tool(evidence.manager) == HELM and not evidence.application
@@ -213,7 +213,7 @@ class _Grouper:
             self._add_put(event, evidence)
         return True
 
-    def _add_put(self, event: LogEvent, evidence: Evidence) -> None:
+    def _add_put(self, event: LogEvent, evidence: WriteEvidence) -> None:
         application = evidence.application
         if application is None:
             is_anonymous = find_tool(evidence.manager) in _TOOLS_OF_MANY

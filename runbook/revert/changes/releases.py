@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from runbook.plan.deployment_tools import HELM, find_tool
 from runbook.revert.changes.change import Change
-from runbook.revert.changes.evidence import INSTANCE_LABEL, Evidence
+from runbook.revert.changes.evidence import INSTANCE_LABEL, WriteEvidence
 from runbook.revert.changes.manifests import Manifest
 from runbook.revert.changes.values import ReadValue
 from runbook.revert.parcel.helm import parse_record_key
@@ -133,7 +133,7 @@ class Releases:
                     self._close(run)
         return bool(self._open)
 
-    def add_record(self, record: Record, event: LogEvent, evidence: Evidence) -> Change:
+    def add_record(self, record: Record, event: LogEvent, evidence: WriteEvidence) -> Change:
         """Add a write of a record to the run that it continues or begins, and return the change of that run."""
         release = f"{record.namespace}/{record.name}"
         is_deletion = event.verb in DELETION_VERBS
@@ -170,7 +170,7 @@ class Releases:
         run.is_waiting = bool(status) or event.verb != "update"
         return run.change
 
-    def add_object(self, event: LogEvent, evidence: Evidence) -> Change | None:
+    def add_object(self, event: LogEvent, evidence: WriteEvidence) -> Change | None:
         """Add a write of another object to the run that has made it, and return that change; None if none has."""
         is_deletion = event.verb in DELETION_VERBS
         run = self._find_deleter(event, evidence) if is_deletion else self._find_writer(event, evidence)
@@ -196,12 +196,12 @@ class Releases:
         for scope in run.scopes:
             self._in_scope[scope].discard(run.release)
 
-    def _find_writer(self, event: LogEvent, evidence: Evidence) -> _Operation | None:
+    def _find_writer(self, event: LogEvent, evidence: WriteEvidence) -> _Operation | None:
         run = self._find_owner(event, evidence) if evidence.manager else None
         is_by_helm = HELM in evidence.manager.lower()  # also Flux's helm-controller, and Terraform's provider
         return run if run and (is_by_helm or evidence.manager == run.change.manager) else None
 
-    def _find_deleter(self, event: LogEvent, evidence: Evidence) -> _Operation | None:
+    def _find_deleter(self, event: LogEvent, evidence: WriteEvidence) -> _Operation | None:
         """Helm deletes a hook after any wait, but a chart's objects directly after its other writes."""
         is_hook = "helm.sh/hook" in evidence.metadata.marks
         run = self._find_owner(event, evidence) if is_hook or evidence.release else None
@@ -209,7 +209,7 @@ class Releases:
             return None
         return run if (is_hook and event.key in run.keys) or not run.has_paused(event.time) else None
 
-    def _find_owner(self, event: LogEvent, evidence: Evidence) -> _Operation | None:
+    def _find_owner(self, event: LogEvent, evidence: WriteEvidence) -> _Operation | None:
         """Return the run of the object's release. A hook does not name its release.
 
         So if no manifest can show the hook, only one run may be in question.

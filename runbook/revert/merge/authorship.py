@@ -6,7 +6,7 @@ from typing import NamedTuple
 from runbook.plan.deployment_tools import KUBERNETES_MANAGERS, find_tool
 from runbook.revert.merge.content import content_of
 from runbook.revert.merge.field_sets import Authors, find_shape
-from runbook.revert.merge.merging import ABSENT, Path, list_changes, value_at
+from runbook.revert.merge.merging import ABSENT, ValuePath, list_changes, value_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
 
@@ -15,7 +15,7 @@ class Authorship(NamedTuple):
 
     is_deployed: bool
     """A known deployment tool has written a part of the change."""
-    records: list[Path]
+    records: list[ValuePath]
     """The changed fields that only other managers have written."""
 
 

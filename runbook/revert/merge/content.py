@@ -12,7 +12,7 @@ from runbook.plan.object_name import ObjectName
 from runbook.revert.merge import brakes, erasure, marks
 from runbook.revert.merge.erasure import REPLICAS
 from runbook.revert.merge.field_sets import Authors, find_shape, without_fields
-from runbook.revert.merge.merging import ABSENT, Merge, Path, Shape, is_same, list_changes, value_at
+from runbook.revert.merge.merging import ABSENT, Merge, Shape, ValuePath, is_same, list_changes, value_at
 from runbook.revert.parcel.item import CLAIM, CLUSTER_IPS, CONTROLLER_ANNOTATIONS, digest, kind_with_group
 from runbook.snapshots.etcd_files.objects import cleaning
 from runbook.snapshots.etcd_files.objects.cleaning import ANNOTATIONS, LAST_APPLIED, FieldPath, field_at
@@ -36,7 +36,7 @@ class Circumstances:
     has_end: bool = True
     """False if the end of the mistake is unknown, so that any brake may have been set after it."""
     is_autoscaled: bool = False
-    records: Collection[Path] = ()
+    records: Collection[ValuePath] = ()
     """The fields of a custom resource that a controller has written."""
 
 
@@ -46,7 +46,7 @@ _ORDINARY = Circumstances()
 class KeptField(NamedTuple):
     """A field that keeps its present value instead of the earlier one. ``reason`` is the ID of its note."""
 
-    path: Path
+    path: ValuePath
     reason: str
     value: Any
     earlier: Any
@@ -58,9 +58,9 @@ class Reverted:
 
     request: Json
     """It has the UID and the resourceVersion of the present object, so the API server refuses it after any write."""
-    changed: list[Path]
+    changed: list[ValuePath]
     """The fields in which the request differs from the present object, with the conflicts."""
-    conflicts: list[Path]
+    conflicts: list[ValuePath]
     kept: list[KeptField]
 
 
@@ -74,7 +74,7 @@ def revert_fields(wanted: Json, mistaken: Json, now: Json, circumstances: Circum
     reasons = dict(_find_reasons_to_keep(wanted, mistaken, now, circumstances))
     unnamed = set(_find_assigned_fields(wanted, now))
 
-    def stays(path: Path) -> bool:
+    def stays(path: ValuePath) -> bool:
         return path in reasons or path in unnamed or _is_foreign_metadata(path)
 
     # Only the merged object shows whether a field would erase data.
@@ -127,7 +127,7 @@ def content_of(body: Json) -> Json:
     return content
 
 
-def content_digest(body: Json, paths: Sequence[Path] = ()) -> str:
+def content_digest(body: Json, paths: Sequence[ValuePath] = ()) -> str:
     """Return a hash of an object's content; only of the fields in ``paths`` if there are any."""
     content = content_of(body)
     if not paths:
@@ -155,7 +155,7 @@ def _as_stored(kind: str, body: Json) -> Json:
 
 def _find_reasons_to_keep(
     wanted: Json, mistaken: Json, now: Json, circumstances: Circumstances
-) -> Iterator[tuple[Path, str]]:
+) -> Iterator[tuple[ValuePath, str]]:
     """Yield the fields that keep their present values, with the IDs of their notes. A later reason wins."""
     yield from ((path, note_ids.RECORDS_KEPT) for path in (_OWNERS, _FINALIZERS, *circumstances.records))
     replicas = field_at(now, REPLICAS)
@@ -165,7 +165,9 @@ def _find_reasons_to_keep(
     yield from ((path, note_ids.BRAKES_KEPT) for path in brakes.find_brakes(wanted, now) if path not in of_mistake)
 
 
-def _list_kept_fields(reasons: dict[Path, str], wanted: Json, mistaken: Json, request: Json) -> Iterator[KeptField]:
+def _list_kept_fields(
+    reasons: dict[ValuePath, str], wanted: Json, mistaken: Json, request: Json
+) -> Iterator[KeptField]:
     """Yield each brake, and each other kept field that the mistake has changed."""
     for path, reason in reasons.items():
         earlier, after, value = (value_at(body, path) for body in (wanted, mistaken, request))
@@ -178,7 +180,7 @@ def _list_kept_fields(reasons: dict[Path, str], wanted: Json, mistaken: Json, re
             yield KeptField(path, reason, value, earlier)
 
 
-def _is_foreign_metadata(path: Path) -> bool:
+def _is_foreign_metadata(path: ValuePath) -> bool:
     if len(path) == 3 and path[:2] == ANNOTATIONS:
         return str(path[2]).startswith(_FOREIGN_ANNOTATIONS)
     return len(path) == 2 and path[0] == "metadata" and path[1] not in ("labels", "annotations")
@@ -256,7 +258,7 @@ def _parse_last_applied(text: str | None) -> object:
         return text
 
 
-def _mark_managers(wanted: Json, now: Json, removed: Collection[Path]) -> list[Json]:
+def _mark_managers(wanted: Json, now: Json, removed: Collection[ValuePath]) -> list[Json]:
     """Return the present field managers, and one that marks the object until the step for the managers has run.
 
     The API server adds the changed fields to that entry. It would drop an entry without any field.

@@ -8,12 +8,12 @@ import json
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator
 
-from runbook.revert.merge.merging import Path, Place, Shape, Step
+from runbook.revert.merge.merging import PathStep, Place, Shape, ValuePath
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
 type Member = tuple[str, ...]
 """A managed field, by the names that lead to it in the tree."""
-type _Tree = dict[Step, _Tree]
+type _Tree = dict[PathStep, _Tree]
 
 _COLLECTIONS = frozenset(("metadata", "labels", "annotations", "data", "binaryData", "limits", "requests", "hard"))
 """``managedFields`` do not tell a map from a structure, so these maps are known by their names."""
@@ -36,7 +36,7 @@ def format_members(members: Iterable[Member]) -> Json:
     return tree
 
 
-def without_fields(entry: Json, paths: Container[Path]) -> Json:
+def without_fields(entry: Json, paths: Container[ValuePath]) -> Json:
     """Return a manager's entry without these fields, and without the fields in them."""
 
     def is_removed(member: Member) -> bool:
@@ -52,7 +52,7 @@ def find_shape(*bodies: Json) -> Shape:
     A value is atomic if it has a manager, and no field in it has one. A single manager does not show that, because it
     may have created a map whose entries others have taken since.
     """
-    children: dict[Place, set[Step]] = defaultdict(set)
+    children: dict[Place, set[PathStep]] = defaultdict(set)
     for body in bodies:
         for entry in body["metadata"].get("managedFields") or ():
             _note_children(_parse_tree(entry.get("fieldsV1") or {}), (), children)
@@ -70,12 +70,12 @@ class Authors:
     def __init__(self, body: Json) -> None:
         self._trees = list(_parse_entries(body))
 
-    def find(self, path: Path) -> set[str]:
+    def find(self, path: ValuePath) -> set[str]:
         """Return the managers of a field, or of any field in it."""
         return {manager for manager, tree in self._trees if _has_field(tree, path)}
 
 
-def _has_field(tree: _Tree, path: Path) -> bool:
+def _has_field(tree: _Tree, path: ValuePath) -> bool:
     for depth, step in enumerate(path):
         if not tree:
             return depth > 0  # the API server treats this map as one field
@@ -93,7 +93,7 @@ def _walk_members(node: Json, member: Member) -> Iterator[Member]:
             yield from _walk_members(child, (*member, name))
 
 
-def _note_children(tree: _Tree, place: Place, children: dict[Place, set[Step]]) -> None:
+def _note_children(tree: _Tree, place: Place, children: dict[Place, set[PathStep]]) -> None:
     children[place].update(tree)
     for step, child in tree.items():
         _note_children(child, (*place, step if isinstance(step, str) else None), children)
@@ -109,7 +109,7 @@ def _parse_tree(node: Json) -> _Tree:
     return {step: _parse_tree(child) for name, child in node.items() if (step := _parse_step(name)) is not None}
 
 
-def _parse_step(name: str) -> Step | None:
+def _parse_step(name: str) -> PathStep | None:
     """Return None for `.`, and for an element whose key is a map or a list."""
     form, _, text = name.partition(":")
     if form == "f":

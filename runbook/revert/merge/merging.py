@@ -12,8 +12,8 @@ from runbook.snapshots.etcd_files.objects.cleaning import path_step
 
 type Element = tuple[tuple[str, Any], ...]
 """The element of a list that has these values in its key fields. A member of a set has the one key field ""."""
-type Step = str | Element
-type Path = tuple[Step, ...]
+type PathStep = str | Element
+type ValuePath = tuple[PathStep, ...]
 type Place = tuple[str | None, ...]
 """A path that stands for all elements of its lists. It has None instead of each element."""
 
@@ -30,7 +30,7 @@ class Shape:
     """The key fields of each list that has some. Any other list is one field."""
     atomic: Container[Place]
     """The maps that are one field, such as a selector."""
-    collections: Container[Step]
+    collections: Container[PathStep]
     """The names of the maps whose entries have nothing to do with each other. Any other map is a structure."""
 
 
@@ -42,11 +42,11 @@ class Merge:
     """
 
     shape: Shape
-    stays: Callable[[Path], bool] = lambda _: False
+    stays: Callable[[ValuePath], bool] = lambda _: False
     overwrites: bool = False
-    conflicts: list[Path] = field(default_factory=list)
+    conflicts: list[ValuePath] = field(default_factory=list)
 
-    def apply(self, wanted: Any, mistaken: Any, now: Any, path: Path = ()) -> Any:
+    def apply(self, wanted: Any, mistaken: Any, now: Any, path: ValuePath = ()) -> Any:
         """Return the merged value, which shares its parts with the arguments."""
         if is_same(wanted, mistaken) or is_same(wanted, now) or self.stays(path):
             return now
@@ -74,20 +74,22 @@ class Merge:
         order = self._merge_order(path, list(wanted_parts), list(mistaken_parts), list(parts_now))
         return [merged[step] for step in order if step in merged]
 
-    def _is_indivisible(self, wanted: Any, mistaken: Any, now: Any, path: Path) -> bool:
+    def _is_indivisible(self, wanted: Any, mistaken: Any, now: Any, path: ValuePath) -> bool:
         """Return True for an atomic value, and for a structure that the change has added or removed."""
         is_structure = bool(path) and isinstance(now, dict) and path[-1] not in self.shape.collections
         return (is_structure and (wanted is ABSENT or mistaken is ABSENT)) or place_of(path) in self.shape.atomic
 
-    def _has_changed(self, mistaken: Any, now: Any, path: Path) -> bool:
+    def _has_changed(self, mistaken: Any, now: Any, path: ValuePath) -> bool:
         """Return True if a value has changed since, in any field that does not stay."""
         return not is_same(self.apply(mistaken, now, now, path), now)
 
-    def _conflict(self, path: Path, wanted: Any, now: Any) -> Any:
+    def _conflict(self, path: ValuePath, wanted: Any, now: Any) -> Any:
         self.conflicts.append(path)
         return wanted if self.overwrites else now
 
-    def _merge_order(self, path: Path, wanted: list[Step], mistaken: list[Step], now: list[Step]) -> list[Step]:
+    def _merge_order(
+        self, path: ValuePath, wanted: list[PathStep], mistaken: list[PathStep], now: list[PathStep]
+    ) -> list[PathStep]:
         """Return the order of a list, which matters for init containers and for variables that refer to others."""
         common = set(wanted) & set(mistaken) & set(now)
         orders = [[step for step in version if step in common] for version in (wanted, mistaken, now)]
@@ -99,7 +101,7 @@ class Merge:
         present = [next(reordered) if step in common else step for step in now]
 
         # An element that comes back follows the element that it used to follow.
-        followers: dict[Step | None, list[Step]] = defaultdict(list)
+        followers: dict[PathStep | None, list[PathStep]] = defaultdict(list)
         predecessor = None
         existing = set(now)
         for step in wanted:
@@ -110,7 +112,7 @@ class Merge:
         return [*followers[None], *(each for step in present for each in (step, *followers[step]))]
 
 
-def list_changes(old: Any, new: Any, shape: Shape, path: Path = ()) -> Iterator[Path]:
+def list_changes(old: Any, new: Any, shape: Shape, path: ValuePath = ()) -> Iterator[ValuePath]:
     """Yield the fields in which two versions differ. A list whose order differs is one field."""
     if is_same(old, new):
         return
@@ -128,7 +130,7 @@ def list_changes(old: Any, new: Any, shape: Shape, path: Path = ()) -> Iterator[
         yield from list_changes(old_parts.get(step, ABSENT), new_parts.get(step, ABSENT), shape, (*path, step))
 
 
-def value_at(value: Any, path: Sequence[Step]) -> Any:
+def value_at(value: Any, path: Sequence[PathStep]) -> Any:
     """Return a field, or :data:`ABSENT`. The path may have been stored as JSON."""
     for step in path:
         if isinstance(step, str):
@@ -140,7 +142,7 @@ def value_at(value: Any, path: Sequence[Step]) -> Any:
     return value
 
 
-def format_path(path: Sequence[Step]) -> str:
+def format_path(path: Sequence[PathStep]) -> str:
     """Return a field's name for a person, such as ``spec.containers[name=web].image``."""
     words = []
     for step in path:
@@ -151,7 +153,7 @@ def format_path(path: Sequence[Step]) -> str:
     return "".join(words).removeprefix(".")
 
 
-def place_of(path: Path) -> Place:
+def place_of(path: ValuePath) -> Place:
     """Return the place of a field."""
     return tuple(step if isinstance(step, str) else None for step in path)
 
@@ -169,7 +171,7 @@ def is_same(first: Any, second: Any) -> bool:
     return isinstance(first, bool) == isinstance(second, bool)
 
 
-def _split(path: Path, versions: Sequence[Any], shape: Shape) -> list[dict[Step, Any]] | None:
+def _split(path: ValuePath, versions: Sequence[Any], shape: Shape) -> list[dict[PathStep, Any]] | None:
     """Return the parts of each version; None if the value counts as one field."""
     existing = [version for version in versions if version is not ABSENT]
     is_element = bool(path) and not isinstance(path[-1], str)
@@ -180,7 +182,7 @@ def _split(path: Path, versions: Sequence[Any], shape: Shape) -> list[dict[Step,
     key_names = shape.list_keys.get(place_of(path))
     if is_element or not key_names or not all(isinstance(version, list) for version in existing):
         return None
-    parts: list[dict[Step, Any]] = []
+    parts: list[dict[PathStep, Any]] = []
     for version in versions:
         elements = [] if version is ABSENT else version
         try:

@@ -16,7 +16,7 @@ from runbook.revert.deletions.history import DeletionHistory
 from runbook.revert.merge.authorship import is_edited
 from runbook.revert.merge.content import content_of
 from runbook.revert.merge.field_sets import find_shape
-from runbook.revert.merge.merging import Merge, Path, list_changes
+from runbook.revert.merge.merging import Merge, ValuePath, list_changes
 from runbook.revert.parcel.helm import release_of_record
 from runbook.snapshots.etcd_files.format.protobuf import is_terminating
 from runbook.snapshots.etcd_files.objects.decoding import Decoded, Json, decode
@@ -112,10 +112,10 @@ class _SharedObject(NamedTuple):
             body = _copy_fields(overwritten, after, before, body)
         return body
 
-    def _read_earlier(self) -> Iterator[tuple[Json, Json, list[Path]]]:
+    def _read_earlier(self) -> Iterator[tuple[Json, Json, list[ValuePath]]]:
         """Yield the versions around each earlier span, and its fields that others have overwritten for good."""
         start = self.last.before.read_body(self.key)
-        written_later: list[Path] = [()]  # a deletion writes every field
+        written_later: list[ValuePath] = [()]  # a deletion writes every field
         if self.last.after.is_lasting(self.key):
             written_later = _list_written(start, self.last.after.read_body(self.key))
         for span in self.earlier:
@@ -126,15 +126,15 @@ class _SharedObject(NamedTuple):
             written_later += _list_written(before, after)
 
 
-def _list_written(before: Json, after: Json) -> list[Path]:
+def _list_written(before: Json, after: Json) -> list[ValuePath]:
     return list(list_changes(content_of(before), content_of(after), find_shape(before, after)))
 
 
-def _overlaps(path: Path, others: Iterable[Path]) -> bool:
+def _overlaps(path: ValuePath, others: Iterable[ValuePath]) -> bool:
     return any(path[: len(other)] == other[: len(path)] for other in others)
 
 
-def _copy_fields(paths: Sequence[Path], source: Json, other: Json, body: Json) -> Json:
+def _copy_fields(paths: Sequence[ValuePath], source: Json, other: Json, body: Json) -> Json:
     """Return ``body`` with the values of ``source`` in these fields, in which ``source`` and ``other`` differ."""
     merge = Merge(find_shape(source, other, body), lambda path: not _overlaps(path, paths), overwrites=True)
     copied: Json = merge.apply(source, other, body)

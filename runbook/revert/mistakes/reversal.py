@@ -16,7 +16,7 @@ from runbook.revert.apply.new_objects import Stay
 from runbook.revert.deletions import selection
 from runbook.revert.merge import authorship, content, erasure
 from runbook.revert.merge.content import Circumstances, KeptField
-from runbook.revert.merge.merging import Path
+from runbook.revert.merge.merging import ValuePath
 from runbook.revert.mistakes.lost_work import Lineage
 from runbook.revert.parcel import roles
 from runbook.revert.parcel.item import CRON_JOB, ObjectId, ReadObject, controller_of, kind_with_group
@@ -79,7 +79,7 @@ class Versions(NamedTuple):
     wanted: Json
     now: Json
     request: Json
-    changed: Sequence[Path]
+    changed: Sequence[ValuePath]
 
 
 class _Compared(NamedTuple):
@@ -96,8 +96,8 @@ class Conflict(NamedTuple):
     """An object that is left alone. ``request`` is what it would be if the revert overwrote the later change."""
 
     request: Json
-    changed: Sequence[Path] = ()
-    fields: Sequence[Path] = ()
+    changed: Sequence[ValuePath] = ()
+    fields: Sequence[ValuePath] = ()
     """The fields that have a third value. There are none if the whole object was deleted or created since."""
 
 
@@ -251,7 +251,7 @@ class ReversalFinder:
         else:
             self._add_deleted(key, wanted)
 
-    def _find_authorship(self, key: bytes, compared: _Compared) -> tuple[bool, Sequence[Path]]:
+    def _find_authorship(self, key: bytes, compared: _Compared) -> tuple[bool, Sequence[ValuePath]]:
         """Return whether a person or a tool has made the change, and which fields are a controller's records."""
         wanted, earlier, expected, _ = compared
         if not (expected and self._needs_evidence(key)):
@@ -263,7 +263,7 @@ class ReversalFinder:
     def _was_created_or_deleted_since(self, key: bytes, compared: _Compared) -> bool:
         return bool(compared.now) != bool(compared.expected) or self._states.was_created_again(key)
 
-    def _merge(self, key: bytes, wanted: Json, expected: Json, now: Json, records: Sequence[Path]) -> None:
+    def _merge(self, key: bytes, wanted: Json, expected: Json, now: Json, records: Sequence[ValuePath]) -> None:
         states = self._states
         reversal = self._reversal
         is_autoscaled = (now["kind"], *parts_of(key)[1:]) in self._autoscaled

@@ -57,7 +57,7 @@ from runbook.triage.plan_writing import (
 )
 from runbook.triage.plan_writing.draft import Draft, StoredNodes, preview_command, run_command
 from runbook.triage.plan_writing.empty_hosts import leading_to_fresh_hosts
-from runbook.triage.plan_writing.origin import Origin
+from runbook.triage.plan_writing.origin import OriginPlan
 from runbook.triage.plan_writing.output_file import NO_PLAN, NOTHING_DONE
 from runbook.triage.plan_writing.plan_writer import render
 from runbook.triage.plan_writing.protection import Protection
@@ -181,7 +181,7 @@ class InitRequest:
     backup: Backup | None = None
     """The backup plan that ``snapshot`` names."""
     name: str = ""
-    origin: Origin | None = field(default=None, compare=False)
+    origin: OriginPlan | None = field(default=None, compare=False)
     """The restore plan of triage or undelete, or the restore plan that ``--snapshot`` names for new machines."""
     plan_facts: surveying.PlanFactsCache = field(default_factory=surveying.PlanFactsCache, compare=False)
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
@@ -411,13 +411,13 @@ def init_command(request: InitRequest, out: Path, note: str = "", *, fresh_hosts
     return RepeatCommand.with_verb("init --fresh-hosts" if fresh_hosts else "init", changes, note)
 
 
-def _takes_origins_backups(request: InitRequest, origin: Origin) -> bool:
+def _takes_origins_backups(request: InitRequest, origin: OriginPlan) -> bool:
     """True if new machines can restore from the source of the team's plan, and ``--snapshot`` can name that plan."""
     is_same_source = request.snapshot == origin.source and fresh_hosts.can_read(request.snapshot)
     return is_same_source and shared_plan.names_a_plan(str(origin.plan.file))
 
 
-def _describe_origin_on_fresh_hosts(request: InitRequest, origin: Origin) -> str:
+def _describe_origin_on_fresh_hosts(request: InitRequest, origin: OriginPlan) -> str:
     file = origin.plan.file
     if _takes_origins_backups(request, origin):
         return f"with --snapshot {file}, the new plan keeps your custom steps, checks and webhooks"

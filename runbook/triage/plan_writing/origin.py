@@ -29,8 +29,11 @@ from runbook.triage.plan_writing.planned_paths import find_planned_node, note_re
 
 
 @dataclass(frozen=True)
-class Origin:
-    """``values`` are the plan's, as written. ``typed_login`` has the options beside it, which win over its logins."""
+class OriginPlan:
+    """The team's restore plan, from which a new plan takes its hosts, logins and settings.
+
+    ``values`` are the plan's, as written. ``typed_login`` has the options beside it, which win over its logins.
+    """
 
     plan: RestorePlan
     values: Values
@@ -40,7 +43,7 @@ class Origin:
     """The typed ``--snapshot`` says that it needs no signature."""
 
     @classmethod
-    def from_plan(cls, plan: RestorePlan, typed_login: LoginOptions, typed_snapshot: str = "") -> Origin:
+    def from_plan(cls, plan: RestorePlan, typed_login: LoginOptions, typed_snapshot: str = "") -> OriginPlan:
         """Read the values from the plan's text."""
         source, accepts_unsigned = split_off_unsigned(typed_snapshot)
         source, _ = split_off_checks(source)

@@ -24,7 +24,7 @@ from runbook.operate.wrap_up import only_copies
 from runbook.plan.edits import NO_EDITS, PROTECTS
 from runbook.plan.generation import FIRST_GENERATION, OLD_DATA, RESTORED_DATA, GenerationOptions, generation_tag
 from runbook.plan.hidden_directories import HiddenDirectory
-from runbook.plan.kept_files import Evidence, KeepReason
+from runbook.plan.kept_files import KeepReason, RemovalReason
 from runbook.plan.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
 from runbook.plan.services import API_AND_CONTROLLERS, ETCD
 from runbook.plan.step import Command, Result, RunInputs, Target
@@ -148,7 +148,7 @@ def keep_only_counted_data(history, generation, host, judge=only_copies._judge_s
     """The fake hosts have no databases to count in. A test that is about the count gives the run one."""
     ground = judge(history, generation, host)
     is_only_uncounted = ground is KeepReason.UNCOMPARED and not generation.set_aside_writes
-    return Evidence.NOTHING_LOST if is_only_uncounted else ground
+    return RemovalReason.NOTHING_LOST if is_only_uncounted else ground
 
 
 @dataclass

@@ -223,7 +223,7 @@ def test_a_listing_without_end_is_judged_quickly() -> None:
     claims = [host_copies.EngineClaim(1, "a1", make_key().public_key)]
     honest = host_copies.build_copy({JOURNAL_FILE: raw, PLAN_FILE: b""}, 1, "a1", claims=claims)
 
-    def judged() -> host_records.Evidence:
+    def judged() -> host_records.UnrecordedSteps:
         hostile = host_copies._parse_host_copy({JOURNAL_FILE: raw}, words)
         history = journal_choice.choose_journal({"m1": honest, "m2": honest, "m3": hostile}, RUN).history
         return host_records.gather_evidence({"m1": (), "m2": (), "m3": hostile.command_keys}, history, kubeadm.STEPS)

@@ -5,7 +5,7 @@ import pytest
 from runbook.operate.replay import replay
 from runbook.operate.wrap_up import only_copies
 from runbook.plan import check_ids
-from runbook.plan.kept_files import Evidence, KeepReason
+from runbook.plan.kept_files import KeepReason, RemovalReason
 from runbook.plan.stakes import Loss, ServiceLevel, Stakes
 from tests.support.journal_lines import HEADER, line, step
 
@@ -68,11 +68,13 @@ OTHER_DATA = finding(check_ids.NEWER_DATA, "m3", "warns")
 @pytest.mark.parametrize(
     ("entry", "lines", "ground"),
     [
-        pytest.param(REPLACE, [QUORUM], Evidence.IN_QUORUM, id="a voter of the quorum"),
-        pytest.param(REPLACE, [finding(check_ids.NEWER_DATA, "m3")], Evidence.NOTHING_LOST, id="compared"),
+        pytest.param(REPLACE, [QUORUM], RemovalReason.IN_QUORUM, id="a voter of the quorum"),
+        pytest.param(REPLACE, [finding(check_ids.NEWER_DATA, "m3")], RemovalReason.NOTHING_LOST, id="compared"),
         pytest.param(REPLACE, [], KeepReason.UNCOMPARED, id="nothing is known of it"),
         pytest.param(REPLACE, [QUORUM, OTHER_DATA], KeepReason.UNCOMPARED, id="it may have its own writes"),
-        pytest.param(REPLACE | {"discard_writes": True}, [OTHER_DATA], Evidence.LOSS_ACCEPTED, id="given up by plan"),
+        pytest.param(
+            REPLACE | {"discard_writes": True}, [OTHER_DATA], RemovalReason.LOSS_ACCEPTED, id="given up by plan"
+        ),
         pytest.param(REPLACE, [QUORUM, line("consent", 1)], KeepReason.LEFT_HALF_WAY, id="the repair was given up"),
         pytest.param(REPLACE, [QUORUM, line("absent", 1, hosts=["m3"])], KeepReason.LEFT_HALF_WAY, id="node lost"),
         pytest.param({"verb": "restart", "target": "m3"}, [QUORUM], None, id="no data was set aside"),
@@ -86,13 +88,17 @@ def test_the_data_that_a_repair_has_set_aside(entry, lines, ground):
 @pytest.mark.parametrize(
     ("accepted", "final_count", "ground"),
     [
-        pytest.param(SERVING, count(900), Evidence.LOSS_ACCEPTED, id="a busy cluster wrote until the outage"),
-        pytest.param(SERVING, count(900, "m3"), Evidence.LOSS_ACCEPTED, id="another member of the quorum is counted"),
+        pytest.param(SERVING, count(900), RemovalReason.LOSS_ACCEPTED, id="a busy cluster wrote until the outage"),
+        pytest.param(
+            SERVING, count(900, "m3"), RemovalReason.LOSS_ACCEPTED, id="another member of the quorum is counted"
+        ),
         pytest.param(SERVING, count(5, hosts=["m1"], why="m3"), KeepReason.UNCOMPARED, id="the disk was not read"),
         pytest.param(SERVING, count(2, "m3", ["m3"], why="m1"), KeepReason.UNACCEPTED, id="a stopped member's fork"),
-        pytest.param(DEAD, count(0), Evidence.NOTHING_LOST, id="the source had all of a dead cluster"),
+        pytest.param(DEAD, count(0), RemovalReason.NOTHING_LOST, id="the source had all of a dead cluster"),
         pytest.param(DEAD, count(1), KeepReason.UNACCEPTED, id="nobody saw a dead cluster's newer object"),
-        pytest.param(Stakes(hosts=ALL, loss=Loss(5)), count(5), Evidence.LOSS_ACCEPTED, id="a log showed the loss"),
+        pytest.param(
+            Stakes(hosts=ALL, loss=Loss(5)), count(5), RemovalReason.LOSS_ACCEPTED, id="a log showed the loss"
+        ),
         pytest.param(Stakes(hosts=ALL, loss=Loss(5)), count(6), KeepReason.UNACCEPTED, id="a log showed too little"),
     ],
 )
@@ -119,19 +125,19 @@ def test_old_data_that_a_refused_rollback_has_found_is_kept():
     abandoned = line("state", 5, abandoned=1, **{"from": "rolling-back", "to": "complete"})
     lines = restore(SERVING, count(5), *begin_rollback(1, "old", ["m2"]), abandoned)
     assert find_ground(lines, "m2") is KeepReason.NOT_BROUGHT_BACK
-    assert find_ground(lines, "m2", ".back-1.discarded") is Evidence.NEVER_SERVED
+    assert find_ground(lines, "m2", ".back-1.discarded") is RemovalReason.NEVER_SERVED
 
 
 @pytest.mark.parametrize(
     ("accepted", "ground"),
     [
-        pytest.param(SERVING, Evidence.LOSS_ACCEPTED, id="the loss was shown"),
+        pytest.param(SERVING, RemovalReason.LOSS_ACCEPTED, id="the loss was shown"),
         pytest.param(DEAD, KeepReason.UNACCEPTED, id="nobody could see the writes"),
     ],
 )
 def test_the_data_of_a_late_rollback(accepted, ground):
     lines = restore(DEAD, count(5), *roll_back(1, "old", accepted, passed_over=["m3"]))
-    assert find_ground(lines, "m1") is Evidence.BROUGHT_BACK
+    assert find_ground(lines, "m1") is RemovalReason.BROUGHT_BACK
     assert find_ground(lines, "m3") is KeepReason.NOT_BROUGHT_BACK
     assert find_ground(lines, "m1", ".back-1.old") is ground
 
@@ -140,14 +146,14 @@ def test_a_return_to_the_restored_data_keeps_the_disk_that_it_has_passed_over():
     there = roll_back(1, "old", SERVING)
     back = roll_back(2, "restored", SERVING, passed_over=["m3"])
     lines = restore(SERVING, count(5), *there, *back)
-    assert find_ground(lines, "m1", ".back-1.old") is Evidence.BROUGHT_BACK
+    assert find_ground(lines, "m1", ".back-1.old") is RemovalReason.BROUGHT_BACK
     assert find_ground(lines, "m3", ".back-1.old") is KeepReason.NOT_BROUGHT_BACK
 
 
 @pytest.mark.parametrize(
     ("steps", "ground"),
     [
-        pytest.param([], Evidence.NEVER_SERVED, id="before any API server"),
+        pytest.param([], RemovalReason.NEVER_SERVED, id="before any API server"),
         pytest.param(swap_and_serve(), KeepReason.UNCOMPARED, id="after clients could write"),
     ],
 )
