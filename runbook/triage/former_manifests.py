@@ -15,7 +15,7 @@ from runbook.base.files import replace_file
 from runbook.base.redaction import redact
 from runbook.base.untrusted import ParseError
 from runbook.control_plane.facts.copies.disk_copies import find_workspaces
-from runbook.control_plane.facts.records import HostFacts
+from runbook.control_plane.facts.records import HostFacts, NotChecked
 from runbook.control_plane.facts.records.services import FormerManifest, FormerManifestChoice
 from runbook.control_plane.supervisors.kubeadm.reverting import rules
 from runbook.control_plane.supervisors.kubeadm.reverting.host import ManifestCopy, ManifestHost
@@ -33,7 +33,7 @@ from runbook.snapshots.sources.selection import find
 from runbook.snapshots.stores import bundles, catalogue
 from runbook.triage.examine import ProgressCallback
 from runbook.triage.plan_writing import stored_snapshot
-from runbook.triage.plan_writing.draft import Draft
+from runbook.triage.plan_writing.draft import Draft, describe_slow_search
 from runbook.triage.plan_writing.init import InitRequest
 from runbook.triage.repair_plans import PlanWriter, describe_write_error, make_plans_directory
 from runbook.triage.situation import Situation
@@ -58,6 +58,7 @@ class FormerManifestSearch:
         self._snapshot = snapshot
         self._texts: dict[FormerManifest, str] = {}
         self._unread: list[str] = []
+        self._slow_places: dict[str, list[str]] = {}
 
     def search(self, situation: Situation, draft: Draft, tell: ProgressCallback) -> Situation:
         """Return the situation with what the search has found. A healthy cluster costs no question."""
@@ -87,6 +88,20 @@ class FormerManifestSearch:
                     all_facts.append(host_facts)
         return replace(situation, facts=replace(situation.facts, hosts=tuple(all_facts)))
 
+    def with_gaps(self, situation: Situation) -> Situation:
+        """Add the places that did not answer any search for manifests, unless the search for copies names them."""
+        facts = situation.facts
+        gaps = []
+        for host in facts.hosts:
+            places = {*host.setup.slow_places, *self._slow_places.get(host.name, ())}
+            places.update(host.services.slow_places if host.services else ())
+            for searched in situation.cluster.searched:
+                if searched.place == f"host://{host.label}":
+                    places.difference_update(searched.slow_places)
+            if places:
+                gaps.append(NotChecked("manifest-search", host.name, describe_slow_search(host.name, places)))
+        return Situation.from_facts(replace(facts, not_checked=(*facts.not_checked, *gaps))) if gaps else situation
+
     def _search_host(
         self, host: ManifestHost, situation: Situation, facts: HostFacts, version: str
     ) -> FormerManifestChoice:
@@ -99,6 +114,7 @@ class FormerManifestSearch:
             search = ManifestSearch(
                 host, [*host.find_copies(find_workspaces(node)), *self._bundled_manifests.get(node.name, ())], log_lines
             )
+            self._slow_places[facts.name] = host.slow_places(find_workspaces(node))
             chosen = search.choose(version)
             other_data = "".join(rules.describe_other_data(host, change) for change in chosen)
         except ParseError as error:

@@ -63,7 +63,7 @@ def run_triage(
     if wider_request := finder.widen_request(request, seen, unnamed_hosts.find_leads(situation.cluster)):
         return run_triage(wider_request, options, out, digest, tell, finder)
     former_manifests = FormerManifestSearch(request, seen, snapshot.url)
-    situation = former_manifests.search(situation, draft, tell)
+    situation = former_manifests.with_gaps(former_manifests.search(situation, draft, tell))
     next_triage = _next_triage(request, situation.cluster, request.ssh.user if request.origin else draft.ssh.user)
     if patient_triage:
         next_triage = patient_triage_step(patient_triage)

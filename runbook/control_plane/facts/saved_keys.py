@@ -51,7 +51,7 @@ FORMS: Forms = {
         zero_if_unknown="revision",
     ),
     snapshot.UnreadSource: Form("url why is_damaged", when_set="was_found"),
-    snapshot.SearchedPlace: Form("place saw limit"),
+    snapshot.SearchedPlace: Form("place saw limit", left_out="slow_places"),
     etcd.ClusterFacts: Form(
         "members voters snapshot survivor complete alarms compacted logged deletions found roster unconfigured "
         "began_empty log_lacks_writes setup dispute histories rivals compared set_aside kept other_source replay "
@@ -113,6 +113,7 @@ FORMS: Forms = {
     services.Services: Form(
         "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file",
         when_set="setting_places listen_peer_urls refusals",
+        left_out="slow_places",
     ),
     SettingPlace: Form("name spelling files"),
     services.LoggedError: Form("service line goes_on"),

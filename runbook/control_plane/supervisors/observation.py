@@ -231,3 +231,5 @@ class Observation:
     """The newest directory in which `kubeadm upgrade` has saved manifests."""
     upgrade_left: str = ""
     """The directory with the new manifests of that upgrade, if it was cut off, or still runs."""
+    slow_places: tuple[str, ...] = ()
+    """The places that did not answer the search for a missing or invalid manifest."""

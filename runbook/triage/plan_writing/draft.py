@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
 from runbook.base.errors import NextStep
-from runbook.base.text import listed, printable
+from runbook.base.text import list_first_few, listed, printable
 from runbook.control_plane.facts.moved_hosts import MovedHost
 from runbook.control_plane.facts.records import HostFacts
 from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
@@ -467,6 +467,12 @@ def etcd_file(host: HostFacts) -> str:
 def describe_missing_manifests(host: HostFacts) -> str:
     """Return why a host that answered is no control plane."""
     return f"no etcd.yaml and no kube-apiserver.yaml in {host.setup.paths.manifests}"
+
+
+def describe_slow_search(host: str, places: Iterable[str]) -> str:
+    """Return that a moved or former manifest may be in these places."""
+    where = printable(list_first_few(sorted(places)))
+    return f"the search for manifests on {host} did not finish in {where}, perhaps because a mount hangs"
 
 
 PUT_BACK_SCRIPT = 'test -d "$0" && mkdir -p "${3%/*}" && cp -a "$1" "$2" && sync -d "$2" && mv -T "$2" "$3"'

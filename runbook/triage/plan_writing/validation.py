@@ -34,6 +34,7 @@ from runbook.triage.plan_writing.draft import (
     Draft,
     StoredNodes,
     describe_missing_manifests,
+    describe_slow_search,
     etcd_file,
 )
 from runbook.triage.plan_writing.output_file import NO_PLAN, NOTHING_DONE
@@ -312,6 +313,7 @@ def _raise_for_missing_etcd(answering: Sequence[HostFacts], without_member: Sequ
     )
     kinds = dict.fromkeys(kind for host in answering for kind in _find_other_distributions(host))
     instead = [f"{host.name}: {_describe_host_without_etcd(host)}" for host in (without_member or answering)]
+    instead += [describe_slow_search(host.name, host.setup.slow_places) for host in answering if host.setup.slow_places]
     if kinds and not without_member:
         names = listed(kinds)
         managed = next(

@@ -71,8 +71,9 @@ class SearchedHost:
             saw = [plural(count, noun) for noun, count in counts.items() if count]
             saw += [f"etcd's data in {hit.path}" for hit in hits_inside if hit.kind == "data"]
             yield SearchedPlace(f"host://{self.name}{place}", ", ".join(saw))
+        slow_places = (*self.files.slow_places, *self.data.slow_places)
         for limit in dict.fromkeys((*self.files.describe_gaps(self.name), *self.data.describe_gaps(self.name))):
-            yield SearchedPlace(f"host://{self.name}", limit=limit)
+            yield SearchedPlace(f"host://{self.name}", limit=limit, slow_places=slow_places)
 
 
 class Backups:

@@ -131,6 +131,7 @@ def _parse_setup(answer: Result) -> HostSetup:
         is_standalone="standalone" in first_values,
         may_have_units="units" in first_values,
         has_data_left="data" in all_values,
+        slow_places=all_values.get("slow", ()),
         distribution_files=all_values.get("sign", ()),
         distribution_services=tuple(
             line.partition(" ")[0] for line in all_values.get("service", ()) if line.endswith(" active")

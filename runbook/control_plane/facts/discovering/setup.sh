@@ -84,10 +84,11 @@ if [ ! -e "$dir/$manifest_name" ] && [ ! -e "$dir/.$manifest_name.fenced" ]; the
   {
     for top in /etc/kubernetes/ /tmp/ /root/; do find_places "${top%/}" "$top*"; done |
       while IFS= read -r place; do
-        case $place in /*) printf '%s\n' "$place/etcd.yaml" ;; esac
+        case $place in /*) printf '%s\n' "$place/etcd.yaml" ;; *) printf '%s\n' "$place" ;; esac
       done
     printf '%s\n' "$(only_etcd_manifest /etc/kubernetes)"
   } | while IFS= read -r f; do
+    case $f in 'slow '*) say slow "${f#* }"; continue ;; esac
     [ -f "$f" ] && [ ! -L "$f" ] || continue
     # only a file that nobody but root can write
     case $(stat -c '%u %A' -- "$f") in "0 -"????[!w]??[!w]*) ;; *) continue ;; esac

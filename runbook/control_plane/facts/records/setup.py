@@ -42,6 +42,8 @@ class HostSetup:
     """It has neither a kubelet's kubeconfig nor the cluster's CA."""
     has_data_left: bool = False
     """It has no manifest of etcd, but a member's data in kubeadm's usual directory."""
+    slow_places: tuple[str, ...] = ()
+    """The places that did not answer the search for a moved manifest of etcd."""
     distribution_files: tuple[str, ...] = ()
     distribution_services: tuple[str, ...] = ()
     rancher_settings: tuple[str, ...] = ()

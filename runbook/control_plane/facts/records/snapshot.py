@@ -135,3 +135,5 @@ class SearchedPlace:
     place: str
     saw: str = ""
     limit: str = ""
+    slow_places: tuple[str, ...] = ()
+    """The paths that the host's limits name because they did not answer."""

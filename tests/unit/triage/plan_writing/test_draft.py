@@ -797,6 +797,11 @@ def test_a_host_whose_manifests_another_run_has_parked() -> None:
     golden(*require_texts_with("ann@desk", draft_plan(cluster(m1={"lock": lock})).warnings))
 
 
+def test_the_refusal_names_a_place_that_hid_from_the_search_for_a_moved_manifest() -> None:
+    with pytest.raises(Refused, match="did not finish in /root/nfs"):
+        draft_plan([Machine("w1", files={"other.yaml": "x"}, more=["slow /root/nfs"])])
+
+
 def test_a_kubeadm_host_on_azure_without_its_manifests_is_not_aks() -> None:
     with pytest.raises(Refused) as caught:
         draft_plan(

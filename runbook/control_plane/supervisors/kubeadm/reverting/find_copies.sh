@@ -2,6 +2,7 @@
 #
 # Arguments: the manifests directory, then the workspaces of runs. Read-only. Prints the host's time, and then for each
 # file that may be a former manifest: a time at which its content was current, when it was put there, and its path.
+# For a place that did not answer in time, it prints `slow PATH`.
 # A static pod runs as root, so only files count that nobody else can have written.
 : from find_places.sh find_places
 
@@ -18,17 +19,20 @@ files() { # PLACE DEPTH
     \( -name '*etcd*' -o -name '*api*' -o -name '*controller*' -o -name '*scheduler*' \) \
     \( -name '*.y*ml*' -o -name '*.bak*' -o -name '*.back*' -o -name '*.orig' -o -name '*.old' \) \
     -exec grep -q -e containers {} \; -printf '%Ts %Cs %p\n' 2> /dev/null
+  [ $? != 124 ] || printf '\nslow %s\n' "$searched"
 }
 date +%s
+exec 3>&1
 {
   find_places "$top" "$top?*" /root '/home/*' /tmp /var/tmp '/opt/backup*' /var/backups /backup /srv/backup |
     while IFS= read -r place; do
-      case $place in /*) files "$place" 4 ;; esac
+      case $place in /*) files "$place" 4 ;; *) printf '%s\n' "$place" ;; esac
     done
   for workspace; do
     for place in "$workspace"/*/manifests; do files "$place" 1; done
   done
 } | while IFS= read -r line; do
+  case $line in '') continue ;; 'slow '*) printf '%s\n' "$line" >&3; continue ;; esac
   current=${line%% *} line=${line#* }
   saved=${line%% *} path=${line#* }
   case $path in

@@ -169,7 +169,7 @@ class ManifestHost:
         """Return kubeadm's backups, copies in the usual places, and what runs have saved."""
         answer = self._ask(copies_question(self.target, workspaces))
         first, _, rest = answer.out.partition("\n")
-        lines = (line.split(" ", 2) for line in rest.splitlines())
+        lines = (line.split(" ", 2) for line in rest.splitlines() if not line.startswith("slow "))
         rows = [row for row in lines if len(row) == 3 and not check_host_path(row[2].replace(" ", "_"))]
         now = parse_digits(first) or 0
         files = self.read([(path, "") for _, _, path in rows]) if rows else []
@@ -178,6 +178,10 @@ class ManifestHost:
             for (current, saved, path), file in zip(rows, files, strict=True)
             if file
         ]
+
+    def slow_places(self, workspaces: Sequence[str]) -> list[str]:
+        """Return the places in which :meth:`find_copies` did not finish."""
+        return observing.parse_rows(self._ask(copies_question(self.target, workspaces)).out).get("slow", [])
 
     def identity_lines(self, kind: str) -> list[str]:
         """Return the lines of one kind from ``identity.sh``."""

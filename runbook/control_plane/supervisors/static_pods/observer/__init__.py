@@ -164,6 +164,7 @@ def _observe_once(target: Target, config: HostConfig, failing: Collection[str]) 
         blank="blank" in answers and answers["blank"].ok and answers["kubeadm"].ok,
         upgrade_backup=printable(host.rows.get("backup", [""])[-1]),
         upgrade_left=printable(host.rows.get("left", [""])[-1]),
+        slow_places=() if all(pod.has_manifest for pod in pods) else tuple(host.rows.get("slow", ())),
     )
 
 
@@ -179,6 +180,7 @@ class _Pod:
         file = manifest_files.find_manifest(host.files, name)
         pod = file.pod if file else None
         self._pod = pod
+        self.has_manifest = bool(pod)
         service = manifests.service_from_manifest(name, directory, host.files)
         service = replace(
             service,

@@ -3,6 +3,7 @@
 # Arguments: the manifests directory, then components. Read-only. Prints:
 #   changed NAME TIME            when its manifest was last written or moved
 #   lookalike NAME PATH          a file elsewhere with a name like its manifest's
+#   slow PATH                    a place for such files that did not answer
 #   process NAME STATE WORDS     a process of that name in the host's network, with its command line in base64
 #   backup DIRECTORY             the manifests that `kubeadm upgrade` has saved, oldest first
 #   left DIRECTORY               the new manifests of its last run, if that has changed only etcd
@@ -18,6 +19,9 @@ name_lookalikes() {
   done
 }
 elsewhere=$(find_places /root '/root/*' /tmp '/tmp/*')
+printf '%s\n' "$elsewhere" | while IFS= read -r place; do
+  case $place in 'slow '*) printf '%s\n' "$place" ;; esac
+done
 for name; do
   find_manifest "$directory" "$name.yaml" ""
   stat -L -c "changed $name %Z" -- "$directory/$manifest_name" 2> /dev/null
