@@ -15,6 +15,7 @@ from runbook.plan.durations import parse_age
 from runbook.plan.times import TIME_EXAMPLES, NotATime, parse_time
 lazy from runbook.cli import name_completion
 lazy from runbook.plan.file import snapshot_option
+lazy from runbook.plan.object_name import ObjectName, parse_objects
 
 ENDPOINT = click.option(
     "--endpoint",
@@ -64,6 +65,14 @@ def _parse_namespace(_ctx: click.Context, _param: click.Parameter, text: str) ->
 def namespace_option(help_text: str) -> Callable[[Any], Any]:
     """Return kubectl's ``-n``, with this help text."""
     return click.option("--namespace", "-n", default="", callback=_parse_namespace, metavar="NAME", help=help_text)
+
+
+def parse_object_names(names: tuple[str, ...], namespace: str) -> list[ObjectName]:
+    """Return each named object once. Without names, ``-n`` means the namespace itself."""
+    try:
+        return list(dict.fromkeys(parse_objects(names or (f"namespace/{namespace}",), namespace)))
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
 
 
 def _parse_snapshot_source(_ctx: click.Context, _param: click.Parameter, text: str | None) -> str:

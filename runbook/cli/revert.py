@@ -12,10 +12,9 @@ from runbook.base.text import visible
 from runbook.cli import object_plans
 from runbook.cli.confirm import ask_yes_or_no
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
+from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option, parse_object_names
 from runbook.cli.team_plan import find_team_plan
 from runbook.plan.login_options import LoginOptions
-from runbook.plan.object_name import parse_objects
 from runbook.plan.recovery_url import (
     BEFORE_DELETE,
     MEMBERS_URL,
@@ -221,11 +220,8 @@ def _require_fitting_options(to: str, through: str, run_id: str | None, snapshot
 def _parse_targets(names: tuple[str, ...], namespace: str) -> list[str]:
     if not (names or namespace):
         return [ALL_OBJECTS]
-    try:
-        parsed = parse_objects(names or (f"namespace/{namespace}",), namespace)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
+    parsed = parse_object_names(names, namespace)
     for name in parsed:
         if name.lacks_namespace:
             raise click.UsageError(f"{name} {name.fault}")
-    return [str(name) for name in dict.fromkeys(parsed)]
+    return [str(name) for name in parsed]

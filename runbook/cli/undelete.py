@@ -12,10 +12,9 @@ from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.cli import object_plans
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
+from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option, parse_object_names
 from runbook.cli.team_plan import find_team_plan
 from runbook.plan.login_options import LoginOptions
-from runbook.plan.object_name import parse_objects
 from runbook.plan.repairs import Undelete
 from runbook.revert.preparation.backup_search import suggest_backup, suggest_other_backup
 from runbook.revert.preparation.found_objects import FoundObjects
@@ -119,11 +118,7 @@ def _find(cluster: object_plans.Cluster, entries: Sequence[Undelete]) -> FoundOb
 def _build_entries(names: tuple[str, ...], namespace: str, template: Undelete) -> list[Undelete]:
     if not (names or namespace):
         raise click.UsageError("give the deleted objects, such as namespace/shop or deployment/shop/web")
-    try:
-        parsed = parse_objects(names or (f"namespace/{namespace}",), namespace)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
-    entries = [replace(template, target=str(name)) for name in dict.fromkeys(parsed)]
+    entries = [replace(template, target=str(name)) for name in parse_object_names(names, namespace)]
     if fault := next(filter(None, (entry.find_fault() for entry in entries)), ""):
         raise click.UsageError(fault)
     return entries

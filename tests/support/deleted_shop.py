@@ -75,9 +75,7 @@ def seen(made, *others, own=()):
     found.created = {item.script_name: uids[item.id] for item in found.items if item.id in uids}
     for one in found.live.values():
         kind, dot, group = one.id.kind.partition(".")
-        found.served[one.id.kind] = cluster_objects.Resource(
-            f"{kind.lower()}s{dot}{group}", one.get("apiVersion"), True
-        )
+        found.served[one.id.kind] = cluster_objects.Resource(f"{kind.lower()}s{dot}{group}", one.get("apiVersion"))
     return found
 
 

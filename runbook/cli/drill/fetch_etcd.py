@@ -7,7 +7,7 @@ import click
 from runbook.cli.log_options import with_log_options
 from runbook.cli.login_options import pick_one_host, with_host_options
 from runbook.cli.options import OUTPUT
-from runbook.cli.snapshot.output import show
+from runbook.cli.result import show
 from runbook.drill import fetching
 from runbook.hosts.host_argument import parse_targets
 from runbook.plan.login_options import LoginOptions

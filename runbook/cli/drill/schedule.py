@@ -7,7 +7,8 @@ import click
 from runbook.backup.schedule import installed_units
 from runbook.cli.executable import find_service_executable
 from runbook.cli.options import OUTPUT, PLAN
-from runbook.cli.snapshot.output import print_notice, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import print_notice
 from runbook.drill.schedule import render
 from runbook.plan.file.load import load_drill
 

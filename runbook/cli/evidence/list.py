@@ -3,7 +3,7 @@
 import click
 
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, SIGNERS
-from runbook.cli.snapshot.output import show
+from runbook.cli.result import show
 from runbook.drill.evidence.audit import AuditPolicy, audit_store, format_table
 from runbook.drill.plan import store_url_of
 from runbook.plan.plan import StoreLocation

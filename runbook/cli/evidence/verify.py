@@ -4,7 +4,7 @@ import click
 
 from runbook.cli.error_advice import add_advice
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, SIGNERS, parse_age_option
-from runbook.cli.snapshot.output import show
+from runbook.cli.result import show
 from runbook.drill.evidence.audit import AuditPolicy, audit_store, format_table
 from runbook.drill.plan import store_url_of
 from runbook.plan.drill_plan import LEVELS

@@ -7,7 +7,8 @@ import click
 
 from runbook.base.errors import RepeatCommand, RunbookError
 from runbook.cli.error_advice import add_advice
-from runbook.cli.snapshot.output import print_notice, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import print_notice
 from runbook.drill.fleet import pages, pool
 from runbook.drill.fleet.pool import select_clusters
 from runbook.drill.record import Json

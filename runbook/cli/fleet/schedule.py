@@ -6,7 +6,7 @@ import click
 
 from runbook.cli.fleet.options import INVENTORY, load_inventory
 from runbook.cli.options import OUTPUT
-from runbook.cli.snapshot.output import show
+from runbook.cli.result import show
 from runbook.drill.fleet.schedule import render
 
 

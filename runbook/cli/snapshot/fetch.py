@@ -7,7 +7,8 @@ import click
 from runbook.backup.fetch import fetch as fetch_snapshot
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ENDPOINT, FROM_PLAN, IDENTITY, OUTPUT, REGION
-from runbook.cli.snapshot.output import print_notice, resolve_snapshot, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import print_notice, resolve_snapshot
 
 
 @click.command(epilog="Example: runbook snapshot fetch --plan backup.yaml 's3://backups/prod?latest=verified'")

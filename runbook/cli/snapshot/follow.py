@@ -8,7 +8,8 @@ from runbook.base.errors import Interrupted, RepeatCommand, RunbookError
 from runbook.cli.error_advice import add_advice
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import BACKUP_PLAN, OUTPUT
-from runbook.cli.snapshot.output import print_notice, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import print_notice
 
 UNCHANGED = "no host was changed, and the store keeps what was shipped"
 

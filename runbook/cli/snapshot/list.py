@@ -11,7 +11,8 @@ from runbook.backup.window_rows import find_refusal
 from runbook.base.layout import Screen
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ENDPOINT, OUTPUT, REGION, STORE, parse_age_option
-from runbook.cli.snapshot.output import print_notice, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import print_notice
 from runbook.drill.evidence.last_drill import find_last_drill
 
 

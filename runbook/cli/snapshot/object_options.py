@@ -19,7 +19,8 @@ from runbook.base import scratch
 from runbook.base.errors import RunbookError, UsageError
 from runbook.cli.error_advice import add_advice
 from runbook.cli.options import ENDPOINT, IDENTITY, OUTPUT, REGION, namespace_option
-from runbook.cli.snapshot.output import print_notice, resolve_snapshot, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import print_notice, resolve_snapshot
 from runbook.operate.snapshots import readable_copy
 from runbook.plan.file import load as planfile
 from runbook.plan.file.schema import BACKUP, RESTORE

@@ -2,13 +2,12 @@
 
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import Any
 
 import click
 
 from runbook.backup import arguments
 from runbook.backup.arguments import SnapshotRequest, StoreArgument
-from runbook.base.text import as_json, plural, visible
+from runbook.base.text import plural, visible
 from runbook.hosts.programs.identity import describe_mismatch
 from runbook.plan.recovery_url import with_absolute_times
 from runbook.snapshots.stores.sidecar import Sidecar
@@ -17,11 +16,6 @@ from runbook.snapshots.stores.sidecar import Sidecar
 def print_notice(text: str) -> None:
     """Print a message on standard error."""
     click.echo(visible(text), err=True)
-
-
-def show(document: dict[str, Any], text: str, output: str) -> None:
-    """Print the result on standard output."""
-    click.echo(as_json(document, 2) if output == "json" else visible(text))
 
 
 def resolve_snapshot(

@@ -6,7 +6,8 @@ from runbook.backup.pruning import prune as prune_store
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import BACKUP_PLAN, OUTPUT, YES
-from runbook.cli.snapshot.output import print_notice, resolve_store, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import print_notice, resolve_store
 
 
 @click.command(epilog="Example: runbook snapshot prune backup.yaml --dry-run")

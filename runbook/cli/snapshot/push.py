@@ -16,7 +16,8 @@ from runbook.base.pasting import format_word
 from runbook.base.text import size
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ALLOW_UNENCRYPTED, ENDPOINT, NEW_CLUSTER, OUTPUT, REGION, STORE
-from runbook.cli.snapshot.output import describe_encryption, describe_suspicion, print_notice, resolve_store, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import describe_encryption, describe_suspicion, print_notice, resolve_store
 from runbook.plan.file.value_formats import check_plan_name
 
 

@@ -12,7 +12,8 @@ from runbook.base.errors import RepeatCommand
 from runbook.base.text import size
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ALLOW_UNENCRYPTED, BACKUP_PLAN, NEW_CLUSTER, OUTPUT
-from runbook.cli.snapshot.output import describe_encryption, describe_suspicion, print_notice, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import describe_encryption, describe_suspicion, print_notice
 from runbook.operate.view.progress import waiting
 
 

@@ -13,7 +13,8 @@ from runbook.base.pasting import format_command
 from runbook.base.text import as_json
 from runbook.cli.executable import find_service_executable
 from runbook.cli.options import BACKUP_PLAN, OUTPUT
-from runbook.cli.snapshot.output import print_notice, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import print_notice
 from runbook.plan.backup_plan import Backup
 from runbook.plan.snapshot_url import OBJECT_STORE_SCHEMES
 

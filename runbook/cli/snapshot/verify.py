@@ -11,7 +11,8 @@ from runbook.base.errors import RunbookError
 from runbook.cli.error_advice import add_advice
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ENDPOINT, FROM_PLAN, IDENTITY, OUTPUT, REGION
-from runbook.cli.snapshot.output import print_notice, resolve_snapshot, show
+from runbook.cli.result import show
+from runbook.cli.snapshot.output import print_notice, resolve_snapshot
 from runbook.snapshots.etcd_files import server_token
 
 

@@ -37,7 +37,6 @@ class Resource(NamedTuple):
 
     name: str
     api_version: str
-    namespaced: bool
 
     @property
     def in_etcd(self) -> str:
@@ -134,6 +133,11 @@ def is_partial(plan: Plan) -> bool:
 def host_of(plan: Plan, inputs: RunInputs) -> Target:
     """Return the host through whose API server the objects are created."""
     return Target(plan, inputs, plan.node(undelete_entries(plan)[0].via))
+
+
+def is_asked(target: Target) -> bool:
+    """Return True for the one host that the checks ask about the objects."""
+    return target.name == host_of(target.plan, target.inputs).name
 
 
 def asker_for(hosts: Hosts, target: Target) -> Ask:
@@ -233,8 +237,8 @@ def _parse_line(view: ClusterObjects, fields: list[str]) -> None:
             view.unfinished.append(name)
         case ["named" | "templates", text]:
             view.live |= {name: LiveObject(name, body) for name, body in parse_live_objects(text).items()}
-        case ["served", kind, name, version, namespaced]:
-            view.served[kind] = Resource(name, version, namespaced == "true")
+        case ["served", kind, name, version, _is_namespaced]:
+            view.served[kind] = Resource(name, version)
         case ["meta" | "managers", *columns]:
             live = _parse_metadata(*columns)
             view.live.setdefault(live.id, live)

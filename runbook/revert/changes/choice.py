@@ -4,7 +4,6 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.errors import NextStep, Refused, RepeatCommand
-from runbook.plan.revision_list import RevisionList
 from runbook.revert.changes.change import Change
 from runbook.revert.changes.grouping import group_changes
 from runbook.revert.changes.related import SYNC_SECONDS, RelatedChange, Relations
@@ -60,11 +59,6 @@ class ChosenChanges:
     changes: Sequence[Change]
     kept: Collection[int]
     _window: _Window = field(repr=False)
-
-    @property
-    def revisions(self) -> RevisionList:
-        """The revisions of the changes' writes."""
-        return RevisionList.of(write.revision for change in self.changes for write in change.writes)
 
     def list_related(self, known: Mapping[int, str] = frozendict()) -> list[RelatedChange]:
         """Return the changes that need a decision, oldest first. What is related to one of them is listed too.

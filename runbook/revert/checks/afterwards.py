@@ -63,11 +63,7 @@ class Undeleted(ExaminingCheck[UndeleteOutcome | ParseError], id=check_ids.UNDEL
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Ask for the items, and their new UIDs."""
-        return (
-            [cluster_objects.look_at_run(target)]
-            if target.name == cluster_objects.host_of(target.plan, target.inputs).name
-            else ()
-        )
+        return [cluster_objects.look_at_run(target)] if cluster_objects.is_asked(target) else ()
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> UndeleteOutcome | ParseError:
         """Read the objects page by page. Only the names of the fields that differ are kept."""
@@ -127,7 +123,7 @@ class UndeletedWork(Check, id="UndeletedWork"):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """List the claims, their volumes, and the workloads."""
-        if target.name != cluster_objects.host_of(target.plan, target.inputs).name:
+        if not cluster_objects.is_asked(target):
             return ()
         return [cluster_objects.look(target, Purpose.WORK)]
 

@@ -77,10 +77,6 @@ class LiveObjects:
     webhook_pods: Mapping[str, Result]
 
 
-def _is_asked(target: Target) -> bool:
-    return target.name == cluster_objects.host_of(target.plan, target.inputs).name
-
-
 def _list_live_objects(visit: Visit) -> Collecting[LiveObjects]:
     target = visit.target
     listing = (yield {"listing": cluster_objects.look_first(target, parcel.read_items(target.plan.deleted_objects))})[
@@ -100,7 +96,7 @@ LIVE_OBJECTS = Fact(
     "the objects",
     Cost.CLUSTER,
     _list_live_objects,
-    lambda visit: _is_asked(visit.target),
+    lambda visit: cluster_objects.is_asked(visit.target),
     lambda target: [_ready_pods_question(target, "$NAMESPACE/$SERVICE")],
     keeps_failures=True,
 )
@@ -121,7 +117,7 @@ class Undeletable(
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Ask whether the scripts' programs exist, and which API versions are served."""
-        if not _is_asked(target):
+        if not cluster_objects.is_asked(target):
             return ()
         return [
             read_only_command("sh", "-c", "command -v gzip && command -v awk"),

@@ -19,7 +19,7 @@ from runbook.revert.parcel.item import ObjectId, id_of
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
-_PODS = Resource("pods", "v1", namespaced=True)
+_PODS = Resource("pods", "v1")
 _MAY_KEEP_VALUES = "may have started since the objects were selected, and then keep values of the mistake"
 
 

@@ -43,8 +43,7 @@ class ReferencesExist(ExaminingCheck[_Users | ParseError], id="ReferencesExist")
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """Return the question for the needed objects."""
-        is_asked = target.name == cluster_objects.host_of(target.plan, target.inputs).name
-        return [rehearsal.build_reading(target)] if is_asked else ()
+        return [rehearsal.build_reading(target)] if cluster_objects.is_asked(target) else ()
 
     def examine(self, plan: Plan, inputs: RunInputs, answers: Answers, hosts: Hosts) -> _Users | ParseError:
         """Return the needed objects that are missing."""

@@ -39,7 +39,7 @@ class NewObjectsGone(Check, id=check_ids.NEW_OBJECTS_GONE):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Ask for the objects of both steps that delete."""
-        if target.name != cluster_objects.host_of(target.plan, target.inputs).name:
+        if not cluster_objects.is_asked(target):
             return ()
         return [cluster_objects.look(target, purpose) for purpose in (Purpose.GATES, Purpose.NEW)]
 

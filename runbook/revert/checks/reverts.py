@@ -44,10 +44,6 @@ _RESOLVE_CONFLICT = (
 )
 
 
-def _is_asked(target: Target) -> bool:
-    return target.name == cluster_objects.host_of(target.plan, target.inputs).name
-
-
 def _describe_conflict(item: ParcelItem) -> str:
     return f"{item.id} ({list_briefly(item.conflicting_fields, 3) or 'it was deleted or created since'})"
 
@@ -86,7 +82,7 @@ class Revertible(Surveyed, ExaminingCheck[Rehearsal | ParseError | None], id=che
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """Return the dry runs, and the question for the objects whose dry run has failed."""
-        if not _is_asked(target):
+        if not cluster_objects.is_asked(target):
             return ()
         return [
             *(rehearsal.build_dry_run(target, verb) for verb in ("replace", "create")),
@@ -213,7 +209,7 @@ class Reverted(ExaminingCheck[_Outcomes | ParseError], id=check_ids.REVERTED):
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Ask for the items, for the updates that the run has not made, and for the pods that it has deleted."""
-        if not _is_asked(target):
+        if not cluster_objects.is_asked(target):
             return ()
         return [
             cluster_objects.look_at_run(target, Purpose.UPDATED),

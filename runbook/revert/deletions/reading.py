@@ -18,7 +18,7 @@ from runbook.snapshots.etcd_files.objects.decoding import Decoded, Json
 from runbook.snapshots.etcd_files.objects.index import Index
 from runbook.snapshots.etcd_files.objects.order import DEFINITIONS, Wave, wave_of
 
-_DEFINITIONS = cluster_objects.Resource(DEFINITIONS, "apiextensions.k8s.io/v1", namespaced=False)
+_DEFINITIONS = cluster_objects.Resource(DEFINITIONS, "apiextensions.k8s.io/v1")
 
 
 class ObjectReader:

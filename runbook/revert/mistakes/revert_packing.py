@@ -138,7 +138,7 @@ def _note_lost_volume(item: ParcelItem, earlier: Json, now: Json, states: States
 
 def _path_of(key: bytes, body: Json) -> str:
     _, namespace, name = id_of(body)
-    return Resource(kind_of(key), body["apiVersion"], bool(namespace)).path(namespace, name)
+    return Resource(kind_of(key), body["apiVersion"]).path(namespace, name)
 
 
 def _summarize(updated: Sequence[bytes], created: Sequence[bytes], removed: Sequence[bytes]) -> Json:

@@ -137,4 +137,4 @@ def _kind_in_etcd(item: ParcelItem) -> str:
     plural = f"{singular}es" if singular.endswith(("s", "x", "ch", "sh")) else f"{singular}s"
     if singular.endswith("y") and not singular.endswith(("ay", "ey", "oy")):
         plural = f"{singular[:-1]}ies"
-    return Resource(f"{kinds.find_built_in(singular) or plural}{dot}{group}", item.api_version, True).in_etcd
+    return Resource(f"{kinds.find_built_in(singular) or plural}{dot}{group}", item.api_version).in_etcd

@@ -9,6 +9,7 @@ import pytest
 from runbook.base.errors import NextStep
 from runbook.operate.forks import earlier_logs
 from runbook.plan.file.load import load
+from runbook.plan.revision_list import RevisionList
 from runbook.revert.changes.choice import choose_changes
 from runbook.snapshots.etcd_files.format.position import Position
 from runbook.snapshots.members.recovery.change_log import WindowTooShort
@@ -123,7 +124,8 @@ def choose_change(stack, number, *, allows_window):
 
 def describe_choice(chosen):
     related = [(one.change.number, len(one.change.writes), one.reason) for one in chosen.list_related()]
-    return str(chosen.revisions), related
+    revisions = RevisionList.of(write.revision for change in chosen.changes for write in change.writes)
+    return str(revisions), related
 
 
 class Disks(list):

@@ -57,7 +57,8 @@ def test_two_changes_of_one_object_can_be_chosen_together(log):
     first = log.write(PRICES, "argocd")
     log.wait(100)
     second = log.write(PRICES, "argocd")
-    assert str(choose(log, first, second).revisions) == f"{first},{second}"
+    changes = choose(log, first, second).changes
+    assert [write.revision for change in changes for write in change.writes] == [first, second]
 
 
 def test_the_advice_for_one_wrong_number_keeps_the_other_numbers(log):
