@@ -110,6 +110,17 @@ def test_what_is_related_to_a_kubectl_apply(log, seconds, act, is_related):
     assert list_related(log, applied) == ([other] if is_related else [])
 
 
+def test_the_deletions_in_a_namespace_are_related_to_a_deletion_without_one(log):
+    first, second = log.delete(BINDING), log.delete(WEB)
+    assert list_related(log, first) == [second]
+
+
+def test_an_edit_without_a_namespace_is_not_related_to_the_deletions_in_every_namespace(log):
+    edited = log.write(BINDING, "kubectl-edit")
+    log.delete(WEB)
+    assert list_related(log, edited) == []
+
+
 def test_a_tick_of_the_logs_clock_does_not_hide_the_rest_of_an_apply(log):
     log.now += 9
     first = log.write(PRICES, APPLY)
