@@ -19,6 +19,7 @@ from runbook.cli.result import show
 from runbook.cli.run import run_plan
 from runbook.cli.team_plan import PLAN_VARIABLE, with_team_plan
 from runbook.engine.runs.directory import state_dir
+from runbook.hosts.connection import sharing_logins
 from runbook.operate.finish import close_expired_runs
 from runbook.plan.file import load as planfile
 from runbook.plan.file.builder import naming_timeout_option
@@ -124,7 +125,8 @@ def open_cluster(request: InitRequest) -> Iterator[Cluster]:
     """Ask the hosts how they are set up. Within the block, the backups of the team's plan can be read."""
     process.outlive_terminal()
     origin = request.origin
-    with process.interrupt_on_signals(), origin.opening_backups() if origin else contextlib.nullcontext():
+    opening_backups = origin.opening_backups() if origin else contextlib.nullcontext()
+    with process.interrupt_on_signals(), opening_backups, sharing_logins():
         # in another thread, because no store is reached from a lab's network
         draft = run_in_thread(lambda: repair_writer.draft_undelete(request)).result()
         planned = origin.plan.snapshot if origin and _names_source(origin.plan) else None

@@ -1,6 +1,7 @@
 """One SSH connection per host: opened when first needed, kept open, and reopened if it dies."""
 
 import contextlib
+import os
 import random
 import socket
 import subprocess
@@ -48,7 +49,9 @@ class Link:
 
     def __init__(self, address: Address, window: int = WINDOW_SIZE) -> None:
         self.address = address
-        self._window = window
+        self.login = _login_of(address)
+        """The login as it was asked for. ``address`` gets the user that is chosen for it."""
+        self.window = window
         self.lock = threading.Lock()
         self.deadline = float("inf")
         self.on_lost: Callable[[str], None] = lambda _: None
@@ -160,7 +163,7 @@ class Link:
                 break
             try:
                 channel: paramiko.Channel = connections[-1].transport.open_session(
-                    window_size=self._window, timeout=self.address.connect_timeout
+                    window_size=self.window, timeout=self.address.connect_timeout
                 )
             except connection_errors() as error:
                 self.drop()
@@ -437,11 +440,13 @@ def _require_fabric_suffices(hops: Sequence[Hop]) -> None:
 
 _PRECONNECTED: dict[Address, Link] = {}
 """By their logins."""
+_SHARING_BLOCKS: list[object] = []
 
 
 def _login_of(address: Address) -> Address:
-    """Return the address without its names: triage first knows a host by its address, and then by its member's name."""
-    return replace(address, name="", named_by="")
+    """Return what decides about a login. A command first knows a host as it was typed, and then as a plan has it."""
+    known_hosts_file = os.path.expanduser(address.known_hosts_file)
+    return replace(address, name="", named_by="", known_hosts_file=known_hosts_file, command_timeout=0)
 
 
 def start_connecting(address: Address, is_user_certain: Callable[[Address], bool]) -> None:
@@ -454,14 +459,48 @@ def start_connecting(address: Address, is_user_certain: Callable[[Address], bool
 
 def keep_open(link: Link) -> None:
     """Keep a link for the next user of its address. If it dies meanwhile, it reconnects as any link does."""
-    _PRECONNECTED[_login_of(link.address)] = link
+    replaced = _PRECONNECTED.get(link.login)
+    _PRECONNECTED[link.login] = link
+    if replaced and replaced is not link:
+        replaced.drop()
 
 
-def link_to(address: Address) -> Link:
+def link_to(address: Address, window: int = WINDOW_SIZE) -> Link:
     """Return the link to a host: one that was started early or kept open, once, or a new one."""
     link = _PRECONNECTED.pop(_login_of(address), None) or Link(address)
-    link.address = address  # the run may have begun since
+    chosen = link.address
+    link.address = replace(  # the run may have begun since
+        address, user=chosen.user, user_is_default=chosen.user_is_default, user_replaces_root=chosen.user_replaces_root
+    )
+    link.window = window
     return link
+
+
+@contextlib.contextmanager
+def sharing_logins() -> Iterator[None]:
+    """Within the block, a link that is released stays open for its next user, so each host sees one login."""
+    _SHARING_BLOCKS.append(object())
+    try:
+        yield
+    finally:
+        _SHARING_BLOCKS.pop()
+        if not _SHARING_BLOCKS:
+            for login in list(_PRECONNECTED):
+                _PRECONNECTED.pop(login).drop()
+
+
+def borrow(address: Address, window: int = WINDOW_SIZE) -> Link:
+    """Return a link of one's own, which is an open one if logins are shared. :func:`release` ends its use."""
+    return link_to(address, window) if _SHARING_BLOCKS else Link(address, window)
+
+
+def release(link: Link) -> None:
+    """End the use of a link that has only read. Drop it, unless logins are shared and no thread is waiting for it."""
+    is_idle = not link.lock.locked() and link.deadline == float("inf")
+    if _SHARING_BLOCKS and is_idle and link.is_alive:
+        keep_open(link)
+    else:
+        link.drop()
 
 
 # A heartbeat for connections that the kernel cannot monitor: through a jump host or a ``ProxyCommand``.

@@ -24,13 +24,13 @@ from runbook.hosts import (
     upload,
 )
 from runbook.hosts.address import Address
-from runbook.hosts.connection import MAX_JUMP_LOGINS, Link, keep_open, link_to, start_connecting
+from runbook.hosts.connection import MAX_JUMP_LOGINS, Link, keep_open, link_to, release, start_connecting
 from runbook.hosts.default_user import is_user_certain
 from runbook.plan.plan import Worker
 from runbook.plan.sequels import fill_upload
 from runbook.plan.step import Action, Command, Result, Target, Upload
 from runbook.plan.timeouts import with_scaled_limit
-from runbook.plan.transport import Claim, CommandRecorder, FileChunk
+from runbook.plan.transport import READ_ONLY_CLAIM, Claim, CommandRecorder, FileChunk
 from runbook.plan.workers import MAX_PARALLEL_WORKERS
 
 JOURNAL_COPY_TIMEOUT = 15.0
@@ -198,14 +198,18 @@ class SshHosts:
     def hand_over(self) -> None:
         """Leave the open connections to the next :func:`connect`. These hosts are not asked any more."""
         for name, link in list(self._links.items()):
-            if link.is_alive and link.address == Address.from_target(self._targets[name]):
+            if link.is_alive:
                 traffic.forget(name, link)
                 keep_open(self._links.pop(name))
 
     def close(self) -> None:
-        """Drop all connections. Commands on the hosts continue to run."""
-        for name, link in self._links.items():
-            link.drop()
+        """End the use of all connections. Commands on the hosts continue to run."""
+        for name, link in list(self._links.items()):
+            if self._claim == READ_ONLY_CLAIM:
+                self._links[name] = Link(link.address)  # the released link may get another user
+                release(link)
+            else:
+                link.drop()
             traffic.forget(name, link)
 
     def _guarded_scripts(self, link: Link) -> remote_script.GuardedScripts:

@@ -29,11 +29,11 @@ def kubectl(lab: Lab, *words: str, input: str | None = None) -> str:
 
 
 @contextlib.contextmanager
-def real_api(name: str) -> Iterator[Lab]:
+def real_api(name: str, nodes: int = 1) -> Iterator[Lab]:
     """Secrets are encrypted, and only the test compacts; no cache keeps what it has compacted."""
     with contextlib.ExitStack() as held:
         held.callback(Lab(name).down)
-        lab = Lab.up(name, nodes=1)
+        lab = Lab.up(name, nodes=nodes)
 
         def start(component: str, *flags: str) -> None:
             with program(DEFAULT, component).open("rb") as file, (lab.dir / f"{component}.log").open("w") as log:

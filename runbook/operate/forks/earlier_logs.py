@@ -7,7 +7,7 @@ store if it was shipped. The store also has what etcd has purged from the beginn
 import contextlib
 import itertools
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
@@ -87,13 +87,18 @@ class LogSearch:
         With ``allows_window``, only the part of a member's log that ``since`` or ``revision`` needs may be fetched.
         """
         enter_lab(self.plan)
-        try:
+        with _refusing_local_errors():
             disks = self.stack.enter_context(open_host_disks(self._members, SSH_WINDOW_SIZE))
+        logs = self._read_logs(disks, allows_window=allows_window)
+        for disk in disks:
+            disk.release_link()
+        return logs
+
+    def _read_logs(self, disks: Sequence[HostDisk], *, allows_window: bool) -> list[ChangeLog]:
+        with _refusing_local_errors():
             if allows_window and self._has_limit and (window := self._open_window(disks)):
                 return [window]
             disk = read_newest_log(disks)
-        except OSError as error:
-            raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error
         self.member = disk.name
         if disk.log and disk.log.why:
             self.problems.append(f"The log of {disk.name} ends early: {disk.log.why}.")
@@ -296,6 +301,14 @@ class LogSearch:
         return ChangeLog(
             f"the shipped log of {sidecar.name}", writes, taken, sidecar.revision + 1, url, is_shipped=True
         )
+
+
+@contextlib.contextmanager
+def _refusing_local_errors() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise Refused(f"cannot copy the log: {error}", reference="member-data-unreadable") from error
 
 
 def _find_first_time(writes: LoggedWrites) -> int:

@@ -15,6 +15,7 @@ from runbook.control_plane.supervisors.encryption_keys import read_encryption_ke
 from runbook.control_plane.supervisors.registry import supervisor
 from runbook.engine.runs.run_history import RunHistory
 from runbook.hosts.connecting import enter_lab, find_missing_login_files
+from runbook.hosts.connection import sharing_logins
 from runbook.hosts.parallel import connect
 from runbook.operate.advice import next_steps
 from runbook.plan.file import load as planfile
@@ -23,7 +24,7 @@ from runbook.plan.run_status import ROLLBACK_STATUSES
 from runbook.plan.sequels import ask_one
 from runbook.plan.states import FINISHED
 from runbook.plan.step import Command, Effect, Result, RunInputs, Target
-from runbook.plan.transport import READ_ONLY_CLAIM, Hosts
+from runbook.plan.transport import READ_ONLY_CLAIM
 from runbook.revert.apply import cluster_objects
 from runbook.revert.preparation.deletion_sources import DeletionSources
 from runbook.revert.preparation.search import find_objects
@@ -70,8 +71,8 @@ def open_sources(plan: Plan, stream: TextIO, *, save_copies: bool = True) -> Ite
     """
     target = cluster_objects.host_of(plan, RunInputs())
     try:
-        with contextlib.closing(connect([target], READ_ONLY_CLAIM)) as hosts:
-            ask = partial(_ask_in_thread, hosts, target)
+        with sharing_logins():
+            ask = partial(_ask_in_thread, target)
             keys, secret = _read_keys_and_secret(ask, target)
             with shared_copy.keeping_briefly(plan), contextlib.ExitStack() as stack:
                 sources = DeletionSources(plan, keys, secret, stack, stream, ask, save_copies)
@@ -113,15 +114,16 @@ def open_saved_copy(copy: KeptCopy, given_plan_path: Path | None, keys: Sequence
         raise UsageError(f"{copy.path} needs the key of a control plane, so add --plan", reference="undelete-copy")
     hosts_plan = planfile.load_hosts(plan_path)
     target = Target(hosts_plan, RunInputs(), hosts_plan.api_hosts[0])
-    with contextlib.closing(connect([target], READ_ONLY_CLAIM)) as hosts:
-        host_keys, secret = _read_keys_and_secret(partial(_ask_in_thread, hosts, target), target)
+    with sharing_logins():
+        host_keys, secret = _read_keys_and_secret(partial(_ask_in_thread, target), target)
     return copy.require_deletion(secret).index([*keys, *host_keys], str(copy.path))
 
 
-def _ask_in_thread(hosts: Hosts, target: Target, command: Command) -> Result:
+def _ask_in_thread(target: Target, command: Command) -> Result:
     def ask() -> Result:
         enter_lab(target.plan)
-        return hosts.ask({target.name: [command]})[target.name][0]
+        with contextlib.closing(connect([target], READ_ONLY_CLAIM)) as hosts:
+            return hosts.ask({target.name: [command]})[target.name][0]
 
     return run_in_thread(ask).result()  # in a thread, because no store can be reached from a lab's network
 

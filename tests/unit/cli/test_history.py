@@ -25,7 +25,7 @@ def log(monkeypatch: pytest.MonkeyPatch) -> MadeLog:
     made = MadeLog()
     disk = SimpleNamespace(name="m1", log=None)
     monkeypatch.setattr("runbook.operate.forks.earlier_logs.enter_lab", lambda _: None)
-    monkeypatch.setattr("runbook.operate.forks.earlier_logs.open_host_disks", lambda *_: contextlib.nullcontext())
+    monkeypatch.setattr("runbook.operate.forks.earlier_logs.open_host_disks", lambda *_: contextlib.nullcontext([]))
     monkeypatch.setattr("runbook.operate.forks.earlier_logs.read_newest_log", lambda _: disk)
     monkeypatch.setattr("runbook.operate.forks.earlier_logs.LogSearch._open_window", lambda *_: None)
     monkeypatch.setattr("runbook.operate.forks.earlier_logs.list_stored_bases", lambda _, forks, __: ([], forks))

@@ -176,3 +176,46 @@ def test_a_login_is_handed_over_to_the_same_user_under_any_name(
     link = connection.link_to(Address("m1", "10.0.0.1", user))
     assert (link is kept) == is_reused
     assert link.address.name == "m1"
+
+
+def open_link(monkeypatch: pytest.MonkeyPatch, address: Address) -> Link:
+    """Return a link that counts as connected until it is dropped."""
+    monkeypatch.setattr(connection, "_PRECONNECTED", {})
+    monkeypatch.setattr(Link, "is_alive", property(lambda link: not link._was_dropped))
+    return Link(address)
+
+
+def test_a_released_link_is_borrowed_again_only_while_logins_are_shared(monkeypatch: pytest.MonkeyPatch) -> None:
+    link = open_link(monkeypatch, Address("10.0.0.1", "10.0.0.1"))
+    with connection.sharing_logins():
+        connection.release(link)
+        assert connection.borrow(Address("m1", "10.0.0.1")) is link
+        assert connection.borrow(Address("m1", "10.0.0.1")) is not link, "it has one user at a time"
+        with connection.sharing_logins():
+            connection.release(link)
+        assert link.is_alive
+    assert not link.is_alive
+
+
+def test_a_released_link_is_dropped_if_logins_are_not_shared(monkeypatch: pytest.MonkeyPatch) -> None:
+    link = open_link(monkeypatch, Address("m1", "10.0.0.1"))
+    connection.release(link)
+    assert not link.is_alive
+
+
+def test_a_link_for_which_a_thread_waits_is_not_shared(monkeypatch: pytest.MonkeyPatch) -> None:
+    link = open_link(monkeypatch, Address("m1", "10.0.0.1"))
+    link.extend_deadline()
+    with connection.sharing_logins():
+        connection.release(link)
+        assert not link.is_alive
+
+
+def test_a_kept_link_keeps_the_user_that_was_chosen_for_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    without_user = Address("m1", "10.0.0.1", user_is_default=True)
+    link = open_link(monkeypatch, without_user)
+    link.log_in_as(Address("m1", "10.0.0.1", "ops", user_replaces_root=True))
+    connection.keep_open(link)
+    assert connection.link_to(without_user) is link
+    assert link.address.user == "ops"
+    assert link.address.uses_sudo

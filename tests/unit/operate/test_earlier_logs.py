@@ -50,7 +50,7 @@ class Logs:
         bases = [self._make_base(base) for base in sorted(self.ends, reverse=True)]
         swaps = [earlier_logs.ReplacedData(restored_at)] if restored_at else []
         replacements = {
-            "open_host_disks": lambda *_: contextlib.nullcontext([disk]),
+            "open_host_disks": lambda *_: contextlib.nullcontext([]),
             "read_newest_log": lambda *_: disk,
             "find_known_forks": lambda _: None,
             "match_old_data": lambda *_: swaps,

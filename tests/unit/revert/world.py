@@ -47,7 +47,6 @@ class World:
         self.held, self.secret, self.answers = held, b"key", True
         self.put(make_object("Namespace", "kube-system"))
         monkeypatch.setattr(deleted_objects, "find_missing_login_files", lambda _: [])
-        monkeypatch.setattr(deleted_objects, "connect", lambda *_: io.StringIO())
         monkeypatch.setattr(deleted_objects, "_read_keys_and_secret", lambda *_: ([], self.secret))
         monkeypatch.setattr(deleted_objects, "_ask_in_thread", lambda *words: self.answer(words[-1]))
         monkeypatch.setattr(deleted_copies, "has_changed_cluster", lambda _: True)

@@ -17,7 +17,7 @@ from runbook.base import scratch
 from runbook.base.background import run_in_thread
 from runbook.base.errors import Refused
 from runbook.hosts.address import Address
-from runbook.hosts.connection import WINDOW_SIZE, Link
+from runbook.hosts.connection import WINDOW_SIZE, borrow, release
 from runbook.hosts.programs import identity
 from runbook.hosts.programs.clients import etcdctl
 from runbook.hosts.upload import SourceError
@@ -448,6 +448,9 @@ class Disk:
         """Remove the copy of the log."""
         self.entries.close()
 
+    def release_link(self) -> None:
+        """End the use of the disk's host, if it has one. What was read stays open."""
+
     def is_cached(self) -> bool:
         """Return True if most of its database need not travel again."""
         return False
@@ -519,7 +522,8 @@ class HostDisk(Disk):
 
     def __init__(self, target: Target, window: int = WINDOW_SIZE, *, member_dir: str = "", wal_dir: str = "") -> None:
         self._target, self._paths, self._no_quorum = target, target.node.paths, False
-        self._link = Link(Address.from_ssh(target.name, target.node.host, target.node.ssh), window)
+        self._link = borrow(Address.from_ssh(target.name, target.node.host, target.node.ssh), window)
+        self._is_link_released = False
         self.files = HostFiles(self._link)
         self.stream = StreamedSource(self.files)
         member = member_dir or f"{self._paths.data_dir}/member"
@@ -538,9 +542,15 @@ class HostDisk(Disk):
                 self._other_wal_dirs = [f"{parent}{self._paths.wal_dir.removeprefix(self._paths.data_dir)}"]
 
     def close(self) -> None:
-        """Drop the connection to the host, and close the disk."""
-        self._link.drop()
+        """End the use of the host, and close the disk."""
+        self.release_link()
         super().close()
+
+    def release_link(self) -> None:
+        """Let the next user have the connection, or drop it."""
+        if not self._is_link_released:
+            self._is_link_released = True
+            release(self._link)
 
     def _read_position_in_one_request(self) -> Position | None:
         path = self.database_path
