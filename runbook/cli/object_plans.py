@@ -6,6 +6,7 @@ import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import cached_property
 from pathlib import Path
 
 import click
@@ -33,7 +34,6 @@ from runbook.revert.preparation.found_objects import FoundObjects
 from runbook.triage.plan_writing import output_file, repair_writer
 from runbook.triage.plan_writing.init import InitRequest, parse_login
 from runbook.triage.plan_writing.plan_writer import PLACEHOLDER
-from runbook.triage.plan_writing.surveying import describe_missed_backups
 
 _FILE = click.Path(path_type=Path)
 PLAN = click.option(
@@ -76,10 +76,10 @@ class Cluster:
     planned: Snapshot | None
     file: Path
 
-    @property
+    @cached_property
     def backups(self) -> Backups:
         """The backups of the team's plan and on the hosts."""
-        return Backups(self.planned, self.draft.hosts, describe_missed_backups(self.draft.hosts))
+        return Backups(self.planned, self.draft.list_backups)
 
     def open_sources(self, entries: Sequence[Undelete]) -> contextlib.AbstractContextManager[DeletionSources]:
         """Begin the search for these entries, which need not name a source yet."""

@@ -5,7 +5,7 @@ The places are the backups of the team's plan, those on the hosts, and the data 
 
 import itertools
 import posixpath
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from functools import cached_property
@@ -56,13 +56,25 @@ class BackupPlace:
 
 
 @dataclass(frozen=True)
+class HostBackups:
+    """The hosts, each with the backups that were found on it."""
+
+    hosts: Sequence[HostFacts] = ()
+    gaps: Sequence[str] = ()
+    """Why the hosts may have more backups than were found."""
+
+
+@dataclass(frozen=True)
 class Backups:
     """The backups that a command knows of. ``planned`` is the source of the team's plan."""
 
     planned: Snapshot | None = None
-    hosts: Sequence[HostFacts] = ()
-    gaps: Sequence[str] = ()
-    """Why the hosts may have more backups than were found."""
+    search_hosts: Callable[[], HostBackups] = HostBackups
+
+    @cached_property
+    def on_hosts(self) -> HostBackups:
+        """The backups on the hosts. Most commands need none, so the hosts are searched only now."""
+        return self.search_hosts()
 
     @property
     def planned_places(self) -> list[BackupPlace]:
@@ -73,7 +85,7 @@ class Backups:
     def list_host_places(self, before: datetime | None = None) -> list[BackupPlace]:
         """Return the other places on the hosts, in the order of :func:`places_on_hosts`."""
         planned = {place.newest for place in self.planned_places}
-        return [place for place in places_on_hosts(self.hosts, before) if place.newest not in planned]
+        return [place for place in places_on_hosts(self.on_hosts.hosts, before) if place.newest not in planned]
 
     def to_restore_plan(self, plan: Plan) -> RestorePlan:
         """Return the hosts of this plan with the team's backups, for code that reads both."""
@@ -165,7 +177,7 @@ class BackupSearch:
     def _list_groups(self, before: datetime | None = None) -> Iterator[list[BackupPlace]]:
         """Yield the places of each kind, the newest first."""
         yield self.backups.planned_places
-        for gap in self.backups.gaps:
+        for gap in self.backups.on_hosts.gaps:
             self.sources.warn(gap)
         yield self._limit(self.backups.list_host_places(before))
         listing = find_replaced_data(self.backups.to_restore_plan(self.sources.plan))

@@ -293,8 +293,9 @@ def _survey_hosts(
 ) -> tuple[HostFacts, ...]:
     connections = connect([Target(plan, RunInputs(run="init"), node) for node in nodes], READ_ONLY_CLAIM)
     try:
+        planned = request.origin.plan.nodes if request.origin and request.is_for_undelete else ()
         with host_key_prompt.allow_prompts():
-            hosts = surveying.survey(connections, nodes)
+            hosts = surveying.survey(connections, nodes, planned)
         hosts = surveying.add_facts(connections, hosts, *_choose_collectors(request, argument))
         if request.is_restore_by_init:
             hosts = surveying.with_fitness(connections, hosts)
@@ -307,8 +308,9 @@ def _survey_hosts(
 
 
 def _choose_collectors(request: InitRequest, argument: RequestedSnapshot) -> Iterator[Collector]:
-    """Yield the collectors that this request needs. Triage asks for the rest once it has a restore to plan."""
-    if not request.is_for_triage:
+    """Yield the collectors that this request needs. Triage, undelete and revert ask for the rest if they need it."""
+    asks_for_all = not (request.is_for_triage or request.is_for_undelete)
+    if asks_for_all:
         yield from surveying.PLAN_COLLECTORS
     if not request.restores:
         yield data.AUTHORITIES_WITH_KEYS
@@ -316,7 +318,7 @@ def _choose_collectors(request: InitRequest, argument: RequestedSnapshot) -> Ite
         yield data.AUTHORITIES
     if argument.node and argument.path:
         yield data.named_file_collector(argument.node, argument.path)
-    if not request.is_for_triage:
+    if asks_for_all:
         yield data.BACKUPS
 
 
@@ -357,8 +359,7 @@ def make_plan_from(request: InitRequest, hosts: Sequence[HostFacts], snapshot: S
     if request.origin:
         request.origin.write_into_restore(draft)
         request.origin.write_into_own_hosts(draft, hosts)
-    if not request.is_for_undelete:
-        own_addresses.write_into(draft, hosts)
+    own_addresses.write_into(draft, hosts)
     _warn_of_snapshot(draft, snapshot, hosts)
     if request.backup:
         return _render_shared_plan(draft, hosts, request, request.backup)

@@ -7,7 +7,10 @@ from pathlib import Path
 from typing import Any
 
 from runbook import __version__
+from runbook.base.background import await_result, run_in_thread
+from runbook.control_plane.facts.discovering import data
 from runbook.control_plane.facts.records import HostFacts
+from runbook.hosts.connecting import enter_lab
 from runbook.plan.file.schema import REPAIR, path_of
 from runbook.plan.file.writer import MODELINE, Commented, format_document
 from runbook.plan.plan import Node, Snapshot
@@ -16,10 +19,10 @@ from runbook.plan.recovery_url import with_absolute_times
 from runbook.plan.repair import Repair
 from runbook.plan.repairs import Revert, Undelete
 from runbook.revert.saved.kept_copy import KeptCopy
-from runbook.triage.plan_writing import plan_writer
+from runbook.triage.plan_writing import plan_writer, surveying
 from runbook.triage.plan_writing.draft import Draft
-from runbook.triage.plan_writing.init import InitRequest, ask_hosts, make_plan_from
-lazy from runbook.revert.preparation.backup_search import with_access
+from runbook.triage.plan_writing.init import InitRequest, ask_hosts, draft_hosts
+lazy from runbook.revert.preparation.backup_search import HostBackups, with_access
 
 
 def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bool, nodes_down: str = "") -> str:
@@ -85,6 +88,16 @@ class UndeleteDraft:
     hosts: Sequence[HostFacts]
     typed_source: str
 
+    def list_backups(self) -> HostBackups:
+        """Search the hosts for backups."""
+
+        def search() -> Sequence[HostFacts]:
+            enter_lab(self.draft.to_plan())
+            return surveying.log_in_and_add_facts(self.hosts, data.BACKUPS)
+
+        hosts = await_result(run_in_thread(search))  # in a thread, because no store is reached from a lab's network
+        return HostBackups(hosts, surveying.describe_missed_backups(hosts))
+
     def render(self, entries: Sequence[Undelete]) -> str:
         """Return the text of the plan that creates these objects again."""
         verb = entries[0].verb
@@ -108,7 +121,7 @@ def draft_undelete(request: InitRequest) -> UndeleteDraft:
     source = (
         with_absolute_times(f"{Path(path).absolute().as_uri()}{mark}{query}") if is_plan_file or copy else snapshot.url
     )
-    draft = make_plan_from(request, hosts, snapshot).draft
+    draft = draft_hosts(request, hosts, snapshot)
     answered = [host.place.host for host in hosts if not host.why_silent]
 
     def keep_answering(nodes: list[Node]) -> list[Node]:

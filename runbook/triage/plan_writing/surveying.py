@@ -60,11 +60,13 @@ PLAN_COLLECTORS = (
 )
 
 
-def survey(connections: Hosts, places: Sequence[Node]) -> tuple[HostFacts, ...]:
+def survey(connections: Hosts, places: Sequence[Node], planned: Sequence[Node] = ()) -> tuple[HostFacts, ...]:
     """Return what each host runs, and whom it knows. The hosts keep their names from the command line.
 
     A host that is late is probably silent, so the others are asked about the cluster while its login times out. If it
     does answer, all are asked again, because the members' statuses must be of one moment.
+
+    The cluster is not asked if the hosts' own files confirm the ``planned`` nodes.
     """
     readings = [run_in_thread(partial(_read_setup, connections, place)) for place in places]
     _await_prompt_hosts(readings)
@@ -73,11 +75,11 @@ def survey(connections: Hosts, places: Sequence[Node]) -> tuple[HostFacts, ...]:
         HostFacts(places[index], setup=HostSetup("no answer yet")) if index in late else reading.result()
         for index, reading in enumerate(readings)
     ]
-    surveyed = _ask_about_cluster(connections, assumed)
+    surveyed = _ask_about_cluster(connections, assumed, planned)
     hosts = [await_result(reading) for reading in readings]
     if all(hosts[index].why_silent for index in late):
         return tuple(hosts[index] if index in late else host for index, host in enumerate(surveyed))
-    return _ask_about_cluster(connections, hosts)
+    return _ask_about_cluster(connections, hosts, planned)
 
 
 def _await_prompt_hosts(readings: Sequence[Future[HostFacts]]) -> None:
@@ -99,8 +101,21 @@ def _read_setup(connections: Hosts, place: Node) -> HostFacts:
     return host
 
 
-def _ask_about_cluster(connections: Hosts, hosts: Sequence[HostFacts]) -> tuple[HostFacts, ...]:
+def _is_as_planned(host: HostFacts, planned: Sequence[Node]) -> bool:
+    """Return True if etcd and the API server are static pods, and a plan has the member's own client certificate."""
+    found = host.setup
+    is_stacked = found.member and found.api and not found.unit
+    own_pair = (found.paths.etcd_cert, found.paths.etcd_key)
+    pairs = [(node.paths.etcd_cert, node.paths.etcd_key) for node in planned if node.name == found.name]
+    return bool(is_stacked) and own_pair in pairs
+
+
+def _ask_about_cluster(
+    connections: Hosts, hosts: Sequence[HostFacts], planned: Sequence[Node]
+) -> tuple[HostFacts, ...]:
     surveyed = add_facts(connections, hosts, MACHINE)
+    if planned and all(_is_as_planned(host, planned) for host in hosts if not host.why_silent):
+        return surveyed
     etcd_collectors = (cluster.STATUS, cluster.ROSTER)
     surveyed = add_facts(
         connections,
@@ -132,6 +147,12 @@ def add_facts(connections: Hosts, hosts: Sequence[HostFacts], *collectors: Colle
     return tuple(by_name.values())
 
 
+def log_in_and_add_facts(hosts: Sequence[HostFacts], *collectors: Collector) -> tuple[HostFacts, ...]:
+    """Return :func:`add_facts` for hosts whose survey has ended."""
+    with contextlib.closing(connect([target_of(host) for host in hosts], READ_ONLY_CLAIM)) as connections:
+        return add_facts(connections, hosts, *collectors)
+
+
 @dataclass
 class PlanFactsCache:
     """Asks each host once for what only a plan needs, however many plans one command writes."""
@@ -141,8 +162,7 @@ class PlanFactsCache:
     def add_to(self, hosts: Sequence[HostFacts]) -> list[HostFacts]:
         """Return the hosts with those facts."""
         if new := [host for host in hosts if host.name not in self._known]:
-            with contextlib.closing(connect([target_of(host) for host in new], READ_ONLY_CLAIM)) as connections:
-                self._known |= {host.name: host for host in add_facts(connections, new, *PLAN_COLLECTORS)}
+            self._known |= {host.name: host for host in log_in_and_add_facts(new, *PLAN_COLLECTORS)}
         return [self._known[host.name] for host in hosts]
 
 

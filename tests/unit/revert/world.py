@@ -50,7 +50,7 @@ class World:
         monkeypatch.setattr(deleted_objects, "_read_keys_and_secret", lambda *_: ([], self.secret))
         monkeypatch.setattr(deleted_objects, "_ask_in_thread", lambda *words: self.answer(words[-1]))
         monkeypatch.setattr(deleted_copies, "has_changed_cluster", lambda _: True)
-        monkeypatch.setattr(DeletionSources, "_early_database", None)
+        monkeypatch.setattr(DeletionSources, "_open_serving_history", lambda _: True)
         monkeypatch.setattr(DeletionSources, "open_history", lambda _, source, entry, **__: self.history(source, entry))
 
     def put(self, *objects):
@@ -168,7 +168,9 @@ class MadeDraft:
     """The hosts of `revert` and `undelete`, without a login. It renders the plan of any entries."""
 
     typed_source: str = ""
-    hosts: tuple = ()
+
+    def list_backups(self):
+        return backup_search.HostBackups()
 
     def render(self, entries):
         return repair_plans.text(
