@@ -9,7 +9,7 @@ from typing import IO, TextIO
 from urllib.parse import quote, unquote
 
 from runbook.base import scratch
-from runbook.base.background import run_in_thread
+from runbook.base.background import await_result, run_in_thread
 from runbook.base.errors import NotFound, Refused
 from runbook.base.state_directory import DELETIONS_DAYS
 from runbook.base.text import list_briefly, visible
@@ -39,7 +39,7 @@ from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.etcd_files.objects.encryption import EncryptionKey
 from runbook.snapshots.etcd_files.objects.index import Index, WantedKeys, label
 from runbook.snapshots.etcd_files.objects.lookup import resolve_names
-from runbook.snapshots.members.recovery import early_copy
+from runbook.snapshots.members.recovery import early_copy, serving_copy
 from runbook.snapshots.members.recovery.disks import open_host_disks
 from runbook.snapshots.members.recovery.rebuild import open_database, refusing_damage
 from runbook.snapshots.sources import earlier_backups
@@ -98,6 +98,7 @@ class DeletionSources:
     _open_histories: dict[str, DeletionHistory] = field(default_factory=dict)
     _warnings: dict[DeletionHistory, list[ParcelNote]] = field(default_factory=dict)
     _captured: dict[tuple[int, bytes], Deletion] = field(default_factory=dict)
+    _may_use_one_member: bool = True
     _longest_history: DeletionHistory | None = None
     """The members' own data that reaches furthest back among those that were used."""
 
@@ -270,7 +271,7 @@ class DeletionSources:
         All entries share one copy of the members' data. The last resort is to build the state before the deletion,
         which also tries the data that runs have kept. The returned revision is then 0.
         """
-        early_database = self._early_database
+        early_database = None if self._open_serving_history() else self._early_database
         history = self.open_history(MEMBERS_URL, entry)
         self._longest_history = self._longest_history or history
         if revision := history.revision_before(entry.target):
@@ -307,8 +308,26 @@ class DeletionSources:
             return open_database(file) if run_in_thread(partial(copy_database, file)).result() else None
         return None
 
+    def _open_serving_history(self) -> bool:
+        """Open the data of one serving member as etcd's own history. Return False if that copy would not do."""
+        members = [Target(self.plan, RunInputs(), node) for node in self.plan.members]
+
+        def copy_database(file: IO[bytes]) -> Database | None:
+            enter_lab(self.plan)  # only this thread, because no store is reached from a lab's network
+            return serving_copy.take(members, file)
+
+        if self._may_use_one_member and MEMBERS_URL not in self._open_histories:
+            with contextlib.suppress(OSError), waiting.showing_activity(self.stream, "reading etcd's data"):
+                file = self.stack.enter_context(scratch.create_file(0))
+                if database := await_result(run_in_thread(partial(copy_database, file))):
+                    self._open_histories[MEMBERS_URL] = DeletionHistory(database, self.keys)
+            self._may_use_one_member = MEMBERS_URL in self._open_histories
+        return self._may_use_one_member
+
     def open_history(self, source: str, entry: Undelete, *, rounds_up: bool = False) -> DeletionHistory:
         """Return the data of a source. ``rounds_up`` is for a time in its ``until=``. Raises Refused and UsageError."""
+        if source == MEMBERS_URL:
+            self._open_serving_history()
         if rounds_up or source not in self._open_histories:
             url = source
             hosts_plan = self.plan
