@@ -127,8 +127,10 @@ class Executor:
         targets = self.targets_of(step)
         if state == StepState.UNDOING:
             return self._ask_if_undone(step, targets)
+        if state == StepState.PENDING and not step.has_work(self.plan):
+            return {target.name: YES for target in targets}
         if state == StepState.PENDING and isinstance(step, CheckStep):
-            return {target.name: READY if step.has_work(target.plan) else YES for target in targets}
+            return {target.name: READY for target in targets}
         if state == StepState.PENDING:
             return self._ask_if_ready(step, targets)
         if isinstance(step, CheckStep):

@@ -544,7 +544,7 @@ class Step(ABC):
         return self.short_title or self.title()
 
     def has_work(self, plan: Plan) -> bool:
-        """Return False if the step is known to change nothing. It still runs, but no screen shows it."""
+        """Return False if the step is known to change nothing. The engine skips it, and no screen shows it."""
         return True
 
     def describe_changes(self) -> str:
