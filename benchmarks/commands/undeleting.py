@@ -20,14 +20,29 @@ from benchmarks.commands.costs import Cost, Shell, measure_call
 from benchmarks.commands.rows import OURS, Bench, Goal, Row, Trial
 from benchmarks.steps import measure_steps
 from runbook.lab import Lab
+from runbook.revert.changes.related import NEAR_SECONDS
 from tests.cluster.real.lab import NAME
-from tests.lab.real_api import kubectl, real_api
+from tests.lab.real_api import ADMIN, kubectl, real_api
 from tests.support.driver.lab import LabDriver
 
 SETUP_LANES = 4
 FIELDS = "{.items[*].data}{.items[*].metadata.managedFields[*]['manager','operation','fieldsV1']}"
 NAMESPACE = json.dumps({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "big"}})
 APPLY = ("apply", "--server-side")
+SETTINGS = json.dumps(
+    {
+        "apiVersion": "v1",
+        "kind": "ConfigMap",
+        "metadata": {"namespace": "big", "name": "settings", "labels": {"bench": "yes"}},
+        "data": {"value": "right"},
+    }
+)
+EDIT_SETTINGS = (
+    f"kubectl {ADMIN} get -nbig configmap settings -ojson | sed s/right/wrong/ "
+    f"| kubectl {ADMIN} replace -f- '-ojsonpath={{.metadata.resourceVersion}}'"
+)
+"""Prints the number of its change."""
+BY_HAND = "ssh, get and replace"
 
 
 def make_manifests(rng: random.Random, count: int) -> list[str]:
@@ -42,9 +57,9 @@ def make_manifests(rng: random.Random, count: int) -> list[str]:
 
 
 @contextlib.contextmanager
-def open_cluster(bench: Bench, verb: str) -> Iterator[Lab]:
+def open_cluster(bench: Bench, verb: str, nodes: int = 1) -> Iterator[Lab]:
     if not bench.real:
-        with real_api(f"{verb}-{os.getpid()}") as lab:
+        with real_api(f"{verb}-{os.getpid()}", nodes) as lab:
             yield lab
         return
     lab = Lab(NAME)
@@ -66,13 +81,13 @@ def measure_kubectl(lab: Lab, manifests: list[str], *words: str) -> Cost:
     return measure_call(lambda: kubectl(lab, *words, "-f-", input="\n".join(manifests)))
 
 
-def measure_runbook(lab: Lab, parent: Path, *words: str) -> Cost:
+def measure_runbook(lab: Lab, parent: Path, *words: str, plan: Path | None = None) -> Cost:
     """Run the command in a new state directory, and finish its run. The cost's details are the phases."""
     shell = Shell(Path(tempfile.mkdtemp(dir=parent)))
     responder = LabDriver(lab, shell.home)
     began = time.time()
     try:
-        cost = shell.runbook(*words, *responder.logins(), "--yes")
+        cost = shell.runbook(*words, *([f"--plan={plan}"] if plan else responder.logins()), "--yes")
     except AssertionError:  # its lock would outlast the state directory
         responder.runbook("rollback", "--give-up", "--yes", code=None)
         raise
@@ -134,9 +149,33 @@ def prepare_revert(bench: Bench, shell: Shell, size: int) -> Iterator[Trial]:
         yield Trial({"kubectl replace": overwrite, OURS: revert}, in_order=True)
 
 
+def prepare_small_revert(bench: Bench, shell: Shell, _: int) -> Iterator[Trial]:
+    """The mistake is the `kubectl replace` that is measured. runbook has the plan that `init` has written."""
+    with open_cluster(bench, "revert-one", nodes=3) as lab:
+        responder = LabDriver(lab, shell.home)
+        responder.runbook("init", *responder.logins(), "-o", responder.plan)
+        kubectl(lab, *APPLY, "-f-", input=f"{NAMESPACE}\n{SETTINGS}")
+        before = read_content(lab)
+        changes = []
+
+        def replace_by_hand() -> Cost:
+            time.sleep(2 * NEAR_SECONDS)  # or the earlier writes would be related changes
+            login = ["ssh", "-F", str(lab.ssh_config), "-o", "ControlPath=none", "root@m1", EDIT_SETTINGS]
+            return measure_call(lambda: changes.append(lab.exec("operator", login, check=True).stdout))
+
+        def revert() -> Cost:
+            assert read_content(lab) != before
+            cost = measure_runbook(lab, shell.home, "revert", "--change", changes.pop(), plan=responder.plan)
+            assert read_content(lab) == before
+            return cost
+
+        yield Trial({BY_HAND: replace_by_hand, OURS: revert}, in_order=True)
+
+
 MEMORY = Goal("memory", 286)
 """300 MB."""
 ROWS = (
+    Row("revert-one", prepare_small_revert, 0, "one ConfigMap, three control planes", [Goal("seconds", 8, BY_HAND)]),
     Row("revert", prepare_revert, 2000, "overwritten objects", [Goal("seconds", 1.0, "kubectl replace"), MEMORY]),
     Row("undelete", prepare_undelete, 5000, "deleted objects", [Goal("seconds", 1.0, "kubectl apply"), MEMORY]),
 )

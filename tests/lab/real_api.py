@@ -1,4 +1,4 @@
-"""A lab of one node whose API server, controller manager and kubectl are the real programs. No pod ever runs."""
+"""A lab on whose first node the API server, the controller manager and kubectl are real. No pod ever runs."""
 
 import base64
 import contextlib
