@@ -130,6 +130,7 @@ bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m benchmarks.outage
 	$(BIN)/python -m benchmarks.reading
 	$(BIN)/python -m benchmarks.dry_run
+	$(BIN)/python -m benchmarks.host_load
 	$(BIN)/python -m benchmarks.recovery
 	$(BIN)/python -m benchmarks.copies
 	$(BIN)/python -m benchmarks.unknown

@@ -425,7 +425,9 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         config = b64(f"staticPodPath: {target.host.paths.manifests}")
         return f"version Kubernetes v1.30.14\nfile {KUBELET_CONFIG}\ntext {config}\nruntime containerd.service\n"
     if text == observer.SURROUNDINGS:
-        return "".join(f"changed {name} {NOW - 90_000}\n" for name in arguments[1:])
+        return "".join(f"changed {name} {NOW - 90_000}\n" for name in arguments[2:])
+    if text == observer.INSPECT:
+        return json.dumps([{"status": {"id": container, "exitCode": 1}} for container in arguments])
     if text == member.METRICS_SCRIPT:
         return (
             f"now {NOW}\nprocess_start_time_seconds {NOW - 86_400}\netcd_server_leader_changes_seen_total 1\n"
@@ -463,7 +465,7 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         memory = f"MemTotal: {8 << 20}\nMemAvailable: {4 << 20}\n"
         return f"now {time.time()}\nhostname {target.name}\naddress 127.0.0.1\n{address}{memory}"
     if text == STATE:
-        return "LoadState=loaded\nActiveState=active\nUnitFileState=enabled\nProcess=9000 S\n----\n"
+        return "LoadState=loaded\nActiveState=active\nUnitFileState=enabled\nMainPID=7\nProcess=9000 S\n----\n"
     if text == observer.CONTAINERS:
         return f"{NOW}\n" + json.dumps(
             {"containers": [_container(target, name) for name in target.plan.pod_services(target.node)]}

@@ -28,9 +28,17 @@ ask_runtime() {
   runtime_code=$?
 }
 runtime() { [ "${runtime_code:-0}" = 0 ] && crictl "$@" 2> /dev/null; }
+# kubectl is slow to start, so it is spared for a manifest with a single image, in kubeadm's layout. Fails for any other.
+plain_image_of() {
+  [ -f "$1" ] && awk '/^[^ #]/ { section = $0 } /^  [^ #-]/ { field = $0 }
+    NR == at + 1 && !/^    [a-z]/ && at { is_odd = 1 }
+    /image["\047]? *:/ { is_odd = is_odd || at || section field != "spec:  containers:"; at = NR; line = $0; image = $2 }
+    END { if (is_odd || line !~ "^    image: [a-z0-9][A-Za-z0-9./:@_-]*[A-Za-z0-9]$") exit 1; print image }' 2> /dev/null < "$1"
+}
 images_of_manifest() {
   find_manifest "$manifests" etcd.yaml ""
   for manifest in "$manifests/$manifest_name" "$manifests/.$manifest_name.fenced"; do
+    plain_image_of "$manifest" && return
     in_yaml "$manifest" '{{range .spec.containers}}{{println .image}}{{end}}' && return
   done
 }
@@ -42,7 +50,7 @@ image_of_container() {
 }
 images() { images_of_manifest || image_of_container; }
 image='' series='' is_image_read='' directories='' searched=''
-# Sets ``image`` and ``series``. kubectl is slow to start, so this is called only where the image decides something.
+# Sets ``image`` and ``series``. That may start kubectl, so this is called only where the image decides something.
 read_image() {
   [ -n "$manifests" ] && [ -z "$is_image_read" ] || return 0
   is_image_read=yes
@@ -95,8 +103,10 @@ of_running() {
 # Argument: a layer of CRI-O. Its file ``lower`` lists those below it, relative to the directory of all layers.
 below() { [ -f "$1/lower" ] && for link in $(tr : ' ' < "$1/lower"); do printf '%s\n' "${1%/*}/$link"; done | in_layers; }
 of_crio() {
+  may_be crio || return 0
   for id in $(runtime ps -a -q $labels); do
     is_static "$id" || continue
+    case $described in */merged*) ;; *) continue ;; esac
     root=$(crictl inspect -o go-template --template '{{.info.runtimeSpec.root.path}}' "$id" 2> /dev/null)
     case $root in /*/merged) ;; *) continue ;; esac
     below "${root%/*}" && return

@@ -1,9 +1,10 @@
 # Defines functions that read the kubelet's flags and its configuration file.
 #
 # Read-only. `read_unit` and `read_process` set `flags`, with a flag and its value on each line; the first also sets
-# `program`.
+# `program`, and `other_units`.
 # shellcheck disable=SC2016 # awk expands its own $
 : from must.sh must
+: for callers "${other_units-}"
 
 # Turns the unit's properties and its files of variables into the command line. A unit that replaces kubeadm's command
 # keeps kubeadm's variables, without using them. Another program than the kubelet may use any of them.
@@ -30,10 +31,16 @@ expanded() {
       print command
     }'
 }
+empty_line='
+
+'
 known='--(config|config-dir|fail-swap-on|hostname-override|cloud-provider|pod-manifest-path)'
-# The flags of its next start.
+# The flags of its next start. Arguments: other units, whose Id and LoadState the same call of systemctl gets.
 read_unit() {
-  facts=$(timeout "$((10 * ${RUNBOOK_TIME_SCALE:-1}))" systemctl show -p ExecStart -p Environment -p EnvironmentFiles kubelet.service 2> /dev/null)
+  facts=$(timeout "$((10 * ${RUNBOOK_TIME_SCALE:-1}))" systemctl show -p Id -p LoadState \
+    -p ExecStart -p Environment -p EnvironmentFiles kubelet.service "$@" 2> /dev/null)
+  other_units=
+  case $facts in *"$empty_line"*) other_units=${facts#*"$empty_line"} facts=${facts%%"$empty_line"*} ;; esac
   program=
   case $facts in *'ExecStart={ path='*) program=${facts#*'ExecStart={ path='} program=${program%% *} ;; esac
   flags=$({

@@ -44,6 +44,9 @@ are_readable() {
   done
   is_readable "$@"
 }
+# A kubeconfig may name a file that is among the arguments too.
+taken=
+is_new() { case $taken in *"<$1>"*) false ;; *) taken="$taken<$1>" ;; esac; }
 echo "now $(date +%s)"
 all_read=
 if are_readable "$@"; then all_read=yes; fi
@@ -54,8 +57,8 @@ for f; do
   if [ ! -f "$f" ] || [ ! -r "$f" ]; then echo missing; continue; fi
   case $f in
   *.key | *-key.pem) show_key "$f" ;;
-  *.conf | *config) show_kubeconfig "$f" && [ -f "$named" ] && set -- "$@" "$named" ;;
-  *) set -- "$@" "$f" ;;
+  *.conf | *config) show_kubeconfig "$f" && [ -f "$named" ] && is_new "$named" && set -- "$@" "$named" ;;
+  *) is_new "$f" && set -- "$@" "$f" ;;
   esac
 done
 # A file that the disk refuses is left without content, and hides no other.

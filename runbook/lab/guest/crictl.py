@@ -251,7 +251,9 @@ def logs(options: dict[str, str], arguments: list[str]) -> int:
 
 
 def inspect(options: dict[str, str], arguments: list[str]) -> int:
-    """Print one container in full; Go templates can only be a path, such as `{{.info.pid}}`."""
+    """Print containers in full, one after the other; Go templates can only be a path, such as `{{.info.pid}}`."""
+    if arguments[1:]:
+        return inspect(options, arguments[:1]) or inspect(options, arguments[1:])
     for container in containers():
         if arguments and container["id"].startswith(arguments[0]):
             status = {key: container[key] for key in LISTED_FIELDS if key != "podSandboxId"}

@@ -131,8 +131,10 @@ def _properties(state: Json) -> list[tuple[str, object]]:
 
 
 def show(names: list[str], wanted: list[str], value_only: bool) -> int:
-    """Print properties."""
-    for name in names:
+    """Print properties, with an empty line between two units."""
+    for number, name in enumerate(names):
+        if number:
+            print()
         for key, value in [("Id", unit_name(name)), *_properties(ask_service("show", name))]:
             if key in wanted or not wanted:
                 print(value if value_only else f"{key}={value}")

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import pytest
 
 from runbook.base.errors import Refused
+from runbook.base.untrusted import Untrusted
 from runbook.control_plane.facts.cause import Cure
 from runbook.control_plane.facts.copies import orphan_logs
 from runbook.control_plane.facts.copies.disk_copies import CopyOffer
@@ -37,9 +38,7 @@ def cause(member: real.Member, *flags: str) -> str:
     log.write_text("")
     member.start([member], *flags)
     code = member.process.wait(60)
-    return find_exit_cause(
-        parse_exit(f"{json.dumps({'status': {'exitCode': code}})}\n----\n{log.read_text()}")
-    ).cause.id
+    return find_exit_cause(parse_exit(Untrusted({"exitCode": code}, "status"), log.read_text())).cause.id
 
 
 @pytest.mark.parametrize("series", EVERY)

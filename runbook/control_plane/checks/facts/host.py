@@ -105,7 +105,9 @@ CERTIFICATES = Fact(
 API_URLS = Fact("api_urls", "the kubeconfigs", Cost.LOCAL, _collect_api_urls, on_api_hosts)
 """Where the kubelet and the administrator call the API, in this order."""
 MACHINE: Fact[MachineFacts] = Fact(**vars(machine.MACHINE))
-KUBELET: Fact[object] = Fact(**vars(replace(kubelet.KUBELET, is_needed=kubelet.is_required)))
+KUBELET: Fact[object] = Fact(
+    **vars(replace(kubelet.KUBELET, collect=kubelet.collect_start, is_needed=kubelet.is_required))
+)
 KUBELET_UNIT = Fact("kubelet_unit", "the kubelet", Cost.LOCAL, _collect_kubelet_state, KUBELET.is_needed)
 """systemd's word for its state. That is known even if its settings or its log cannot be read."""
 SERVICES = Fact("services", "the services", Cost.LOCAL, _collect_services, on_nodes, _service_questions)

@@ -9,14 +9,15 @@ set -u
 data=$1
 wal_dir=$2
 planned_etcd=${3-}
-ask_runtime
-[ "$runtime_code" = 0 ] || echo unknown
-if [ -n "$running" ]; then echo server running; fi
 manifests=$4
-if [ -z "$running" ] && { in_image etcd || unopened; }; then echo server image; fi
-for name in etcd ${planned_etcd:+"$planned_etcd"}; do
-  if command -v -- "$name" > /dev/null; then echo server path; fi
-done
+# One server is enough, so the cheapest place comes first.
+if command -v etcd > /dev/null || { [ -n "$planned_etcd" ] && command -v -- "$planned_etcd" > /dev/null; }; then
+  echo server path
+else
+  ask_runtime
+  [ "$runtime_code" = 0 ] || echo unknown
+  if [ -n "$running" ]; then echo server running; elif in_image etcd || unopened; then echo server image; fi
+fi
 for f in "$data"/member/snap/db "$data"/member/wal/*.wal ${wal_dir:+"$wal_dir"/*.wal}; do
   if [ -f "$f" ]; then echo "bytes $(stat -L -c %s -- "$f")"; fi
 done

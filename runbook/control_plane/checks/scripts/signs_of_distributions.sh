@@ -7,8 +7,11 @@
 dir=$1
 shift
 has() { find_manifest "$dir" "$1" ""; [ -e "$dir/$manifest_name" ] || [ -e "$dir/.$manifest_name.fenced" ]; }
-has etcd.yaml && ! of_rke2 "$dir" && echo "pod etcd"
+if has etcd.yaml && ! of_rke2 "$dir"; then
+  echo "pod etcd"
+elif [ "$(systemctl is-active etcd 2> /dev/null)" = active ]; then
+  echo "service etcd"
+fi
 has kube-apiserver.yaml && echo "pod kube-apiserver"
 for p in "$@"; do [ -e "$p" ] && echo "sign $p"; done
-[ "$(systemctl is-active etcd 2> /dev/null)" = active ] && echo "service etcd"
 :

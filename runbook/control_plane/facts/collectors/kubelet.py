@@ -39,12 +39,13 @@ def is_required(visit: Visit) -> bool:
     return has_pods(visit.target) or not is_node(visit.target)
 
 
-def _collect(visit: Visit) -> Collecting[Kubelet | None]:
-    answers = yield {
-        "unit": state.state_question(UNIT),
-        "settings": read_only_script(SETTINGS),
-        "errors": read_only_script(ERRORS_SCRIPT),
-    }
+def collect_start(visit: Visit) -> Collecting[Kubelet | None]:
+    """Collect only what decides whether the kubelet starts, and starts the pods. That spares three slow programs."""
+    return _collect(visit, "start")
+
+
+def _collect(visit: Visit, scope: str = "all") -> Collecting[Kubelet | None]:
+    answers = yield {"unit": state.state_question(UNIT), "settings": read_only_script(SETTINGS, scope)}
     settings = parse_rows(answers["settings"].out)
     daemon = parse_daemon(UNIT, answers["unit"])
     is_optional = not is_required(visit)
@@ -54,33 +55,40 @@ def _collect(visit: Visit) -> Collecting[Kubelet | None]:
         raise ParseError(f"the host has no {UNIT}")
     if not answers["settings"].ok:
         raise ParseError(error_of(answers["settings"]))
-    kubelet = Kubelet(daemon, complaints=tuple(parse_complaints(answers["errors"].out)))
-    kubelet = _with_settings(kubelet, {kind: lines[-1] for kind, lines in settings.items()})
-    if is_optional:  # a package enables its kubelet before anybody has configured it
-        return None if kubelet.config_error and not daemon.is_active else kubelet
+    kubelet = _with_settings(Kubelet(daemon), {kind: lines[-1] for kind, lines in settings.items()})
+    if is_optional and kubelet.config_error and not daemon.is_active:
+        return None  # a package enables its kubelet before anybody has configured it
+
+    units = [] if is_optional else _list_runtime_units(settings.get("runtime", []), settings.get("named", []))
+    questions = {unit: state.state_question(unit) for unit in units}
+    if pid := state.parse_state(UNIT, answers["unit"]).pid:
+        questions["errors"] = read_only_script(ERRORS_SCRIPT, str(pid))
     path = kubelet.static_pod_path
     manifests = visit.target.host.paths.manifests
-    if path and path != manifests:
-        answers = yield {"link": _same_file_question(path, manifests)}
-        if answers["link"].ok:
-            kubelet = replace(kubelet, static_pod_path=manifests)
-    runtime = yield from _collect_runtime(settings.get("runtime", []), settings.get("named", []))
-    return replace(kubelet, runtime=runtime)
+    if path and path != manifests and not is_optional:
+        questions["link"] = _same_file_question(path, manifests)
+    answers = (yield questions) if questions else {}
+    if "errors" in answers:
+        kubelet = replace(kubelet, complaints=tuple(parse_complaints(answers["errors"].out)))
+    if "link" in answers and answers["link"].ok:
+        kubelet = replace(kubelet, static_pod_path=manifests)
+    return replace(kubelet, runtime=_choose_runtime(units, answers) if units else None)
 
 
-def _collect_runtime(installed: Sequence[str], named: Sequence[str]) -> Collecting[Daemon | None]:
-    """Return the unit that serves the kubelet. Docker's shim needs Docker, so that is returned if it is down."""
+def _list_runtime_units(installed: Sequence[str], named: Sequence[str]) -> list[str]:
+    """Return the units that may serve the kubelet, and Docker if its shim is among them."""
     units = [unit for unit in installed if unit != _DOCKER]
     units = [unit for unit in units if unit in named] or units
-    if not units:
-        return None
-    questions = {unit: state.state_question(unit) for unit in units}
     if _DOCKER in installed and any(unit.startswith(_SHIM) for unit in units):
-        questions[_DOCKER] = state.state_question(_DOCKER)
-    answers = yield questions
-    daemons = [parse_daemon(unit, answers[unit]) for unit in units]
+        units.append(_DOCKER)
+    return units
+
+
+def _choose_runtime(units: Sequence[str], answers: Mapping[str, Result]) -> Daemon:
+    """Return the unit that serves the kubelet. Docker's shim needs Docker, so that is returned if it is down."""
+    daemons = [parse_daemon(unit, answers[unit]) for unit in units if unit != _DOCKER]
     runtime = max(daemons, key=lambda daemon: (daemon.is_active, daemon.at_boot == "enabled"))
-    if _DOCKER in questions and runtime.unit.startswith(_SHIM):
+    if _DOCKER in units and runtime.unit.startswith(_SHIM):
         docker = parse_daemon(_DOCKER, answers[_DOCKER])
         if docker.frozen or not docker.is_active:
             return docker
@@ -171,5 +179,6 @@ KUBELET = Collector(
     lambda target: [
         _same_file_question("$STATIC_POD_PATH", target.host.paths.manifests),
         state.state_question("$RUNTIME"),
+        read_only_script(ERRORS_SCRIPT, "$PID"),
     ],
 )

@@ -80,6 +80,21 @@ def parse_status(inspect_output: str) -> Untrusted:
     return Untrusted(container, "crictl inspect").optional_child("status")
 
 
+def parse_statuses(inspect_output: str) -> dict[str, Untrusted]:
+    """Return the readable statuses of several containers, by their IDs.
+
+    crictl prints either a list, or one document after the other. Within a document, a comma would stand between two.
+    """
+    statuses = {}
+    for document in re.split(r"(?<=[\]}])\n(?=[\[{])", inspect_output):
+        with contextlib.suppress(ParseError):
+            inspected = from_json(document, "crictl inspect")
+            for container in inspected if isinstance(inspected, list) else [inspected]:
+                status = Untrusted(container, "crictl inspect").child("status")
+                statuses[status.text("id")] = status
+    return statuses
+
+
 def _describe_exit(inspect_output: str) -> str:
     """Describe the exit code, the runtime's reason, and the number of restarts by the kubelet until then."""
     try:

@@ -26,6 +26,8 @@ class UnitState:
     at_boot: str
     is_held: bool
     restarts: int
+    pid: int
+    """The ID of its main process, or 0."""
     age: int | None
     frozen: bool
     exit: Exit | None
@@ -69,6 +71,7 @@ def parse_state(name: str, result: Result) -> UnitState:
         at_boot=at_boot,
         is_held=unit.hold_path(name) in properties.get("DropInPaths", "").split(),
         restarts=parse_digits(properties.get("NRestarts", "")) or 0,
+        pid=parse_digits(properties.get("MainPID", "")) or 0,
         age=parse_digits(age),
         frozen=state == "T",
         exit=None if age else observing.with_log(_parse_exit(properties, lines), lines),

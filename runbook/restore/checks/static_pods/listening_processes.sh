@@ -4,7 +4,8 @@
 # their processes; the running containers and the units, with their processes; and for each listening process its ID,
 # its ancestors and its control groups.
 #
-# crictl is slow to start. It is not asked for the process of a container whose ID is in a listener's control group.
+# crictl is slow to start. It is not asked if nothing listens, nor for the process of a container whose ID is in a
+# listener's control group.
 # shellcheck disable=SC1007  # sets line to an empty string
 : from must.sh must
 
@@ -14,6 +15,7 @@ ports=$1
 shift
 sockets=$(ss -Hltnp) || { echo "ss failed" >&2; exit 3; }
 sockets=$(printf '%s\n' "$sockets" | must grep -E ":($ports) ")
+[ -n "$sockets" ] || exit 0
 printf '%s\n' "$sockets" | must sed -n 's/^./listen &/p'
 set_parent() {
   child=$1

@@ -18,8 +18,6 @@ INSTALLED = ["cri-dockerd.service", "docker.service", "containerd.service"]
 )
 def test_docker_counts_only_behind_its_shim(monkeypatch, named, stopped, runtime):
     monkeypatch.setattr(kubelet, "parse_daemon", lambda unit, state: Daemon(unit.removesuffix(".service"), state=state))
-    collecting = kubelet._collect_runtime(INSTALLED, [f"{named}.service"])
-    states = {unit: "inactive" if unit == f"{stopped}.service" else "active" for unit in next(collecting)}
-    with pytest.raises(StopIteration) as end:
-        collecting.send(states)
-    assert end.value.value.unit == runtime
+    units = kubelet._list_runtime_units(INSTALLED, [f"{named}.service"])
+    states = {unit: "inactive" if unit == f"{stopped}.service" else "active" for unit in units}
+    assert kubelet._choose_runtime(units, states).unit == runtime

@@ -75,8 +75,7 @@ def test_a_flood_of_errors_does_not_hide_the_one_about_a_static_pod(program, tmp
     syncing = f'{head} pod_workers.go:1] "Error syncing pod, skipping" err="ErrImagePull" pod="%s"\n'
     flood = [syncing % f"shop/web-{number}" + f"{head} reflector.go:2] try {number}\n" for number in range(500)]
     (tmp_path / "log").write_text("".join([syncing % "kube-system/etcd-m1", *flood]))
-    program("systemctl", "echo MainPID=7")
-    found = kubelet.parse_complaints(run_locally(read_only_script(kubelet.ERRORS_SCRIPT)).out)
+    found = kubelet.parse_complaints(run_locally(read_only_script(kubelet.ERRORS_SCRIPT, "7")).out)
     assert [(one.service, one.line) for one in found] == [("etcd", "ErrImagePull"), ("", "try 499")]
 
 

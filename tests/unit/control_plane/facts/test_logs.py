@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.base.untrusted import Untrusted
 from runbook.control_plane.facts import exits, logs, subjects
 from runbook.control_plane.facts.analyzing import analyze
 from runbook.control_plane.facts.cause import LogKind
@@ -19,7 +20,7 @@ FAILED = 'E0409 14:03:00.000000       7 run.go:72] "command failed" err="{}"'.fo
 
 
 def ended(code, *log, **status):
-    return parse_exit("\n".join([json.dumps({"status": {"exitCode": code, **status}}), "----", *log, ""]))
+    return parse_exit(Untrusted({"exitCode": code, **status}, "status"), "\n".join([*log, ""]))
 
 
 def entry(level, msg, error=""):

@@ -9,7 +9,7 @@ from datetime import datetime
 
 from runbook.base.shell import Script, load
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, parse_digits
+from runbook.base.untrusted import ParseError, Untrusted, parse_digits
 from runbook.control_plane.supervisors import access, flag_trial, log_lines, observing
 from runbook.control_plane.supervisors.observation import Exit, MissingFile, Observation, Observing, Service
 from runbook.control_plane.supervisors.static_pods import (
@@ -31,6 +31,7 @@ from runbook.plan.unknown_answer import has_crashed
 
 SURROUNDINGS = load(__file__, "surroundings", "observe.SURROUNDINGS")
 CONTAINERS = load(__file__, "containers", "observe.CONTAINERS")
+INSPECT = load(__file__, "inspect", "observe.INSPECT")
 LAST_EXIT = Script("observe.LAST_EXIT", observing.TELLING + load(__file__, "last_exit"))
 ERRORS = Script("observe.ERRORS", observing.TELLING + load(__file__, "errors"))
 FLAGS_OF_IMAGE = Script(
@@ -59,7 +60,8 @@ def further_questions(target: Target) -> list[Command]:
     return [
         read_only_script(observing.FILE_KINDS, "$FILES"),
         access.PREVIEW_QUESTION,
-        read_only_script(LAST_EXIT, "$CONTAINER"),
+        read_only_script(INSPECT, "$CONTAINERS"),
+        read_only_script(LAST_EXIT, "$CONTAINER", "$LOG"),
         read_only_script(probes.PROBE_SCRIPT, "$ADDRESS", "$URL"),
         image_question("$IMAGE"),
         read_only_script(FLAGS_OF_IMAGE, "$IMAGE", "$ETCD", "$FLAGS"),
@@ -70,9 +72,9 @@ def further_questions(target: Target) -> list[Command]:
     ]
 
 
-def image_question(image: str) -> Command:
-    """Return the question whether the host has an image."""
-    return read_only_command("crictl", "inspecti", "-q", printable(image))
+def image_question(*images: str) -> Command:
+    """Return the question whether the host has all of these images."""
+    return read_only_command("crictl", "inspecti", "-q", *map(printable, images))
 
 
 def uncontained_question(target: Target, directory: str, *names: str) -> Command:
@@ -143,9 +145,13 @@ def _observe_once(target: Target, config: HostConfig, failing: Collection[str]) 
     answers = yield {
         "containers": read_only_script(CONTAINERS, timeout=30),
         "manifests": manifest_files.read_all(target),
-        "surroundings": read_only_script(SURROUNDINGS, directory, *names),
+        "surroundings": read_only_script(SURROUNDINGS, directory, "", *names),
     }
     host = _parse_host_answers(answers)
+    manifests_found = (manifest_files.find_manifest(host.files, name) for name in names)
+    if not all(file and file.pod for file in manifests_found):
+        searched = yield {"search": read_only_script(SURROUNDINGS, directory, "search", *names)}
+        host = replace(host, rows=observing.parse_rows(searched["search"].out))
     pods = [_Pod(name, target, host, config) for name in names]
     questions = {f"{pod.name} {key}": question for pod in pods for key, question in pod.questions(pod.name in failing)}
     files = list(dict.fromkeys(file for pod in pods for file in pod.files))
@@ -155,17 +161,35 @@ def _observe_once(target: Target, config: HostConfig, failing: Collection[str]) 
         questions["probes"] = probes.probes_question(health_probes)
     if target.plan.is_stacked and not config.member and not manifest_files.find_manifest(host.files, ETCD):
         questions |= _blank_host_questions(target)
-    answers = yield questions
+    if ended := [pod.ended_id for pod in pods if pod.ended_id]:
+        questions["exits"] = read_only_script(INSPECT, *ended)
+    if images := [pod.unused_image for pod in pods if pod.unused_image]:
+        questions["images"] = image_question(*images)
+    answers = dict((yield questions))
+    inspected = container_logs.parse_statuses(answers["exits"].out) if ended else {}
+    last_questions = {}
+    for pod in pods:
+        if status := inspected.get(pod.ended_id):
+            last_questions[f"{pod.name} exit"] = read_only_script(LAST_EXIT, pod.ended_id, _find_log_path(status))
+        if pod.unused_image and answers["images"].code == 1:
+            last_questions[f"{pod.name} image"] = image_question(pod.unused_image)
+    if last_questions:
+        answers |= yield last_questions
     kinds = observing.parse_file_kinds(files, answers["files"])
     statuses = probes.parse_statuses(health_probes, answers["probes"]) if health_probes else {}
     return Observation(
-        tuple(pod.finish_service(answers, kinds, statuses) for pod in pods),
+        tuple(pod.finish_service(answers, kinds, statuses, inspected) for pod in pods),
         host.runtime_error,
         blank="blank" in answers and answers["blank"].ok and answers["kubeadm"].ok,
         upgrade_backup=printable(host.rows.get("backup", [""])[-1]),
         upgrade_left=printable(host.rows.get("left", [""])[-1]),
-        slow_places=() if all(pod.has_manifest for pod in pods) else tuple(host.rows.get("slow", ())),
+        slow_places=tuple(host.rows.get("slow", ())),
     )
+
+
+def _find_log_path(status: Untrusted) -> str:
+    path = status.text("logPath", "")
+    return path if path.startswith("/") and path.isprintable() else ""
 
 
 class _Pod:
@@ -180,7 +204,6 @@ class _Pod:
         file = manifest_files.find_manifest(host.files, name)
         pod = file.pod if file else None
         self._pod = pod
-        self.has_manifest = bool(pod)
         service = manifests.service_from_manifest(name, directory, host.files)
         service = replace(
             service,
@@ -263,25 +286,37 @@ class _Pod:
             return None
         return read_only_script(FLAGS_OF_IMAGE, printable(member.image), program, *flag_trial.arguments(member))
 
+    @property
+    def ended_id(self) -> str:
+        """The ID of the container whose exit may explain something; "" if there is none."""
+        has_just_restarted = self._service.restarts and (self._service.age or 0) < _RECENT_SECONDS
+        return self._ended.id if self._ended and (not self._running or has_just_restarted) else ""
+
+    @property
+    def unused_image(self) -> str:
+        """Its image, if no running container shows that the host has that image; otherwise ""."""
+        service = self._service
+        is_unused = self._host.containers is not None and not service.running
+        return service.image if is_unused and service.image[:1].isalnum() else ""
+
     def questions(self, is_failing: bool) -> Iterator[tuple[str, Command]]:
         service = self._service
         if question := access.access_question(self._settings):
             yield "access", question
         if question := self._flags_question():
             yield "flags", question
-        has_just_restarted = service.restarts and (service.age or 0) < _RECENT_SECONDS
-        if self._ended and (not self._running or has_just_restarted):
-            yield "exit", read_only_script(LAST_EXIT, self._ended.id)
         if self._running and is_failing:
             yield "log", read_only_script(ERRORS, self._running.id)
-        if self._host.containers is not None and not service.running and service.image[:1].isalnum():
-            yield "image", image_question(service.image)
         expected_processes = 1 if service.running else 0
         if len(self._host.rows_about("process", self.name)) > expected_processes:
             yield "process", uncontained_question(self._target, self._target.node.paths.manifests, self.name)
 
     def finish_service(
-        self, answers: Mapping[str, Result], kinds: Mapping[str, str], statuses: Mapping[str, int]
+        self,
+        answers: Mapping[str, Result],
+        kinds: Mapping[str, str],
+        statuses: Mapping[str, int],
+        inspected: Mapping[str, Untrusted],
     ) -> Service:
         service = replace(self._service, missing=tuple(observing.find_missing(self.files, kinds)))
         service = replace(service, access=access.parse_access(self._settings, answers.get(f"{self.name} access")))
@@ -290,7 +325,8 @@ class _Pod:
             service = flag_trial.with_answer(service, self._settings, flags_answer)
         exit_answer = answers.get(f"{self.name} exit")
         if exit_answer and self._ended:
-            service = replace(service, exit=parse_exit(exit_answer.out, self._host.now, self._ended.created))
+            ended = parse_exit(inspected[self._ended.id], exit_answer.out, self._host.now, self._ended.created)
+            service = replace(service, exit=ended)
         if self.probes:
             answered_probes = tuple(replace(probe, status=statuses.get(probe.url, 0)) for probe in self.probes)
             service = replace(service, probes=answered_probes)
@@ -309,14 +345,10 @@ def _container_lines(log: str) -> list[str]:
     return [line for line in observing.masked_lines(log) if not container_logs.is_crictl_message(line)]
 
 
-def parse_exit(output: str, now: int = 0, created: int = 0) -> Exit | None:
-    """Parse the output of ``last_exit.sh``; None if the container was removed meanwhile."""
-    inspect_output, separator, log = output.partition(log_lines.SEPARATOR)
-    if not separator:
-        return None
+def parse_exit(status: Untrusted, log: str, now: int = 0, created: int = 0) -> Exit:
+    """Return how a container has ended, from its status and the output of ``last_exit.sh``."""
     ended = Exit()
     with contextlib.suppress(ValueError):
-        status = container_logs.parse_status(inspect_output)
         ended = Exit(status.number("exitCode"), printable(status.text("reason", "")))
         if ended.reason in ("StartError", "ContainerCannotRun"):
             ended = replace(ended, fatal=observing.last_messages(observing.masked_lines(status.text("message", ""))))

@@ -1,6 +1,6 @@
 # Prints what may explain a missing or failing static pod: changes to its manifest, stray copies, and its processes.
 #
-# Arguments: the manifests directory, then components. Read-only. Prints:
+# Arguments: the manifests directory, `search` to look for files elsewhere or "", then components. Read-only. Prints:
 #   changed NAME TIME            when its manifest was last written or moved
 #   lookalike NAME PATH          a file elsewhere with a name like its manifest's
 #   slow PATH                    a place for such files that did not answer
@@ -11,20 +11,22 @@
 : from find_places.sh find_places
 
 directory=$1
-shift
+search=$2
+shift 2
 name_lookalikes() {
   for file; do
     case $file in "$directory/$name"* | *.sw?) continue ;; esac
     [ ! -f "$file" ] || find "$file" -uid 0 -printf "lookalike $name %p\n"
   done
 }
-elsewhere=$(find_places /root '/root/*' /tmp '/tmp/*')
-printf '%s\n' "$elsewhere" | while IFS= read -r place; do
+[ -z "$search" ] || elsewhere=$(find_places /root '/root/*' /tmp '/tmp/*')
+[ -z "$search" ] || printf '%s\n' "$elsewhere" | while IFS= read -r place; do
   case $place in 'slow '*) printf '%s\n' "$place" ;; esac
 done
 for name; do
   find_manifest "$directory" "$name.yaml" ""
   stat -L -c "changed $name %Z" -- "$directory/$manifest_name" 2> /dev/null
+  [ -n "$search" ] || continue
   name_lookalikes "$directory/.$name".y*ml* "$directory/.$manifest_name.removed" "$directory"/*/"$name".y*ml* \
     "${directory%/*}/$name".y*ml* "${directory%/*}"/*/"$name".y*ml*
   printf '%s\n' "$elsewhere" | while IFS= read -r place; do

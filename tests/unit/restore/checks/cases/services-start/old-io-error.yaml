@@ -6,8 +6,6 @@ hosts:
           'RUNNING", "metadata": {"name": "etcd"': >-
             EXITED", "metadata": {"name": "etcd"
       observe.LAST_EXIT: |
-        {"status": {"exitCode": 1}}
-        ----
         panic: write /var/lib/etcd/member/wal: input/output error
 finds:
 - host: m2
