@@ -99,7 +99,7 @@ class Relations:
         for other in dict.fromkeys(other for second in sorted(seconds) for other in self._by_second.get(second, ())):
             if _are_separate_deployments(own, other):
                 continue
-            if not other.tool and (_is_in_reach(own, other) or _reaches_every_namespace(own)):
+            if not other.tool and (_is_in_reach(own, other) or _may_be_one_deletion(own, other)):
                 yield other.change, f"its writer is unknown, and it was made at about the time of change {number}"
             elif _may_be_one_command(own, other):
                 yield other.change, f"it was made by the same tool as change {number}, at about the same time"
@@ -154,9 +154,9 @@ def _is_in_reach(own: _Traits, other: _Traits) -> bool:
     return not other.namespaces.isdisjoint({b"", *own.namespaces})
 
 
-def _reaches_every_namespace(own: _Traits) -> bool:
-    """Return True if nothing shows where the rest of a command is, as after `kubectl delete -f` of a ClusterRole."""
-    return not own.tool and own.namespaces == {b""}
+def _may_be_one_deletion(own: _Traits, other: _Traits) -> bool:
+    """Return True if two changes without a writer can be one `kubectl delete -f`, in whichever namespaces."""
+    return not own.tool and (own.namespaces == {b""} or _are_near(own.times, other.times, KUBECTL_SECONDS))
 
 
 def _may_be_one_command(own: _Traits, other: _Traits) -> bool:

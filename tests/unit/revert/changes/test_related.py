@@ -115,6 +115,14 @@ def test_the_deletions_in_a_namespace_are_related_to_a_deletion_without_one(log)
     assert list_related(log, first) == [second]
 
 
+@pytest.mark.parametrize(("seconds", "is_related"), [(0, True), (14, False)])
+def test_deletions_in_two_namespaces_are_related_if_one_command_can_have_made_them(log, seconds, is_related):
+    first = log.delete(WEB)
+    log.wait(seconds)
+    second = log.delete("configmaps/blog/settings")
+    assert list_related(log, first) == ([second] if is_related else [])
+
+
 def test_an_edit_without_a_namespace_is_not_related_to_the_deletions_in_every_namespace(log):
     edited = log.write(BINDING, "kubectl-edit")
     log.delete(WEB)
