@@ -247,27 +247,19 @@ def _restore_help_question(target: Target, known_path: str = "") -> Command:
     return read_only_command(*tools.early_argv(target, "etcdutl", known_path=known_path), *RESTORE_HELP)
 
 
-def _version_question(target: Target) -> Command:
-    return clients.etcdctl(target, "version", early=True)
-
-
-def _list_later_questions(target: Target) -> list[Command]:
-    questions = {"etcdctl": _version_question, "etcdutl": _restore_help_question}
-    return [make_question(target) for name, make_question in questions.items() if name in _hosts_tools(target)]
-
-
 def _ask_for_help(visit: Visit) -> Collecting[ToolHelp]:
     """Ask etcdctl and etcdutl for their help texts.
 
-    Etcdctl gets all flags that the steps use. Its version only tells a broken etcdctl from an old one. Etcdutl is asked
-    only once its path is known, because a second search would start many programs.
+    Etcdctl gets all flags that the steps use. Etcdutl is asked only once its path is known, because a second search
+    would start many programs.
     """
     target = visit.target
     answers: dict[str, Result] = {}
     if "etcdctl" in _hosts_tools(target):
-        answers |= yield {"hashkv": clients.etcdctl(target, *HASHKV_HELP, early=True)}
-        if not answers["hashkv"].ok or "--rev" not in answers["hashkv"].out:
-            answers |= yield {"version": _version_question(target)}
+        answers |= yield {
+            "hashkv": clients.etcdctl(target, *HASHKV_HELP, early=True),
+            "version": clients.etcdctl(target, "version", early=True),
+        }
     if "etcdutl" in _hosts_tools(target):
         programs = yield from PROGRAMS.collect(visit)
         etcdutl = programs.etcd_tools.get("etcdutl")
@@ -281,7 +273,7 @@ TOOL_HELP = Fact(
     Cost.LOCAL,
     _ask_for_help,
     _uses_hosts_tools,
-    _list_later_questions,
+    lambda target: [_restore_help_question(target)] if "etcdutl" in _hosts_tools(target) else [],
     keeps_failures=True,
 )
 
