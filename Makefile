@@ -130,7 +130,6 @@ bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m benchmarks.outage
 	$(BIN)/python -m benchmarks.reading
 	$(BIN)/python -m benchmarks.dry_run
-	$(BIN)/python -m benchmarks.host_load
 	$(BIN)/python -m benchmarks.recovery
 	$(BIN)/python -m benchmarks.copies
 	$(BIN)/python -m benchmarks.unknown
@@ -146,6 +145,7 @@ bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m benchmarks.fleet drill
 	$(BIN)/python -m benchmarks.tampering
 	$(BIN)/python -m benchmarks.commands offline lab
+	$(BIN)/python -m benchmarks.host_load
 
 KUBERNETES_OPTION = $(if $(KUBERNETES),--kubernetes $(KUBERNETES))
 

@@ -1,7 +1,7 @@
 """The programs that the dry run starts on the host of a dead cluster, and their CPU time, against the latest release.
 
 Run: `python -m benchmarks.host_load [ROUNDS]`, as root. It boots a lab with one node, damages etcd's database, and cuts
-the power. The goal is half of the release's CPU time. The result does not depend on the machine's other work.
+the power. The goal is half of the release's CPU time. The result varies with the state of the crash loops.
 
 The CPU time is that of a cgroup with the host's sshd, so it includes the login. The programs are counted in a further
 round, because strace slows them. The lab's crictl, systemctl and journalctl are stand-ins.
