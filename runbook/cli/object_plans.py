@@ -17,11 +17,9 @@ from runbook.base.errors import NextStep, NotFound, RepeatCommand, format_closin
 from runbook.base.pasting import format_command
 from runbook.cli.login_options import missing_host_error, with_host_options
 from runbook.cli.result import show
-from runbook.cli.run import run_plan
 from runbook.cli.team_plan import PLAN_VARIABLE, with_team_plan
 from runbook.engine.runs.directory import state_dir
 from runbook.hosts.connection import sharing_logins
-from runbook.operate.finish import close_expired_runs
 from runbook.plan.file import load as planfile
 from runbook.plan.file.builder import naming_timeout_option
 from runbook.plan.login_options import LoginOptions
@@ -34,6 +32,8 @@ from runbook.revert.preparation.found_objects import FoundObjects
 from runbook.triage.plan_writing import output_file, repair_writer
 from runbook.triage.plan_writing.init import InitRequest, parse_login
 from runbook.triage.plan_writing.plan_writer import PLACEHOLDER
+lazy from runbook.cli.run import run_plan
+lazy from runbook.operate.finish import close_expired_runs
 
 _FILE = click.Path(path_type=Path)
 PLAN = click.option(
