@@ -103,7 +103,7 @@ def _start_revert(
     extension = extension_of(prepared.plan)
     plan = prepared.completed_plan or extension.complete_plan(prepared.plan)
     prepared, previewed_digest = _prepare_entries(prepared, plan)
-    findings = _require_passing_checks(prepared, plan)
+    findings = _require_passing_checks(prepared, plan, is_shown=bool(confirm))
     if result := extension.end_without_run(plan, findings):
         return NoRunNeeded(result)
     consent = Consent(confirm)
@@ -118,8 +118,8 @@ def _prepare_entries(prepared: PreparedRun, plan: Plan) -> tuple[PreparedRun, st
     return replace(prepared, inputs=exclude_silent_hosts(plan, prepared.inputs)), prepared.digest
 
 
-def _require_passing_checks(prepared: PreparedRun, plan: Plan) -> Sequence[Finding]:
-    verdict = run_first_checks(plan, prepared.inputs, before_run=True)
+def _require_passing_checks(prepared: PreparedRun, plan: Plan, *, is_shown: bool = True) -> Sequence[Finding]:
+    verdict = run_first_checks(plan, prepared.inputs, before_run=True, is_shown=is_shown)
     if refusal := verdict.build_refusal():
         raise refusal
     return verdict.findings

@@ -185,12 +185,13 @@ def fetch_and_run_checks(plan: Plan, inputs: RunInputs) -> PreflightResult:
 
 
 def run_first_checks(
-    plan: Plan, inputs: RunInputs, *, measure_rate: bool = False, before_run: bool = False
+    plan: Plan, inputs: RunInputs, *, measure_rate: bool = False, before_run: bool = False, is_shown: bool = True
 ) -> PreflightResult:
     """Run all read-only checks on all participating hosts, with the snapshot already on this machine.
 
     ``measure_rate``: also measure how fast the nodes receive a large snapshot. ``before_run``: keep the
     connections open for the run that follows, and note the nodes' states, so that a restore need not check again.
+    Unless the result ``is_shown`` to somebody, the checks that watch the wait are left to the run, which repeats them.
     """
     if isinstance(plan, RestorePlan) and plan.snapshot.is_fetched:
         begin_reading(plan)
@@ -207,6 +208,8 @@ def run_first_checks(
     hosts = connect(inputs)
     participants = _participating_targets(plan, inputs)
     checks = procedure_for_plan(plan).first_checks
+    if not is_shown:
+        checks = checks.only(lambda check: not check.watches_wait)
     try:
         say = partial(waiting.say, sys.stderr)
         is_snapshot_on_node = isinstance(plan, RestorePlan) and plan.snapshot.node
