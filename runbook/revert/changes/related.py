@@ -170,5 +170,7 @@ def _may_be_one_command(own: _Traits, other: _Traits) -> bool:
         return bool(own.change.applications and other.change.applications) or _is_in_reach(own, other)
     if own.tool != KUBECTL or own.namespaces & other.namespaces:
         return True
+    if own.change.applications != other.change.applications:  # kubectl marks every object of an ApplySet
+        return False
     is_same_manager = own.change.manager == other.change.manager
     return is_same_manager and _are_near(sorted(own.change.api_times), sorted(other.change.api_times), KUBECTL_SECONDS)

@@ -110,6 +110,14 @@ def test_what_is_related_to_a_kubectl_apply(log, seconds, act, is_related):
     assert list_related(log, applied) == ([other] if is_related else [])
 
 
+def test_an_apply_set_is_not_related_to_an_apply_in_another_namespace(log):
+    label = "applyset.kubernetes.io/part-of"
+    manager = log.manager(APPLY, {"f:metadata": {"f:labels": {f"f:{label}": {}}}})
+    applied = log.put("configmaps/shop/member", manager, labels={label: "applyset-1"})
+    log.write("configmaps/bank/a", APPLY)
+    assert list_related(log, applied) == []
+
+
 def test_the_deletions_in_a_namespace_are_related_to_a_deletion_without_one(log):
     first, second = log.delete(BINDING), log.delete(WEB)
     assert list_related(log, first) == [second]
