@@ -112,8 +112,9 @@ def test_what_is_related_to_a_kubectl_apply(log, seconds, act, is_related):
 
 def test_an_apply_set_is_not_related_to_an_apply_in_another_namespace(log):
     label = "applyset.kubernetes.io/part-of"
-    manager = log.manager(APPLY, {"f:metadata": {"f:labels": {f"f:{label}": {}}}})
-    applied = log.put("configmaps/shop/member", manager, labels={label: "applyset-1"})
+    entry = {"manager": APPLY, "time": rfc3339(log.now), "fieldsV1": {"f:metadata": {"f:labels": {f"f:{label}": {}}}}}
+    metadata = {"managedFields": [entry], "labels": {label: "applyset-1"}}
+    applied = log.put_value("configmaps/shop/member", json.dumps({"metadata": metadata}).encode())
     log.write("configmaps/bank/a", APPLY)
     assert list_related(log, applied) == []
 
