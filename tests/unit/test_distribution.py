@@ -40,7 +40,8 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     copy, out = tmp_path_factory.mktemp("clone") / "clone", tmp_path_factory.mktemp("dist")
     without = shutil.ignore_patterns(".*", "__pycache__", "build", "dist", "*.egg-info")
     shutil.copytree(ROOT, copy, symlinks=True, ignore=without)
-    shutil.copytree(ROOT / "plans", copy / "plans", dirs_exist_ok=True)  # an example has a hidden directory
+    for folder in ("plans", "tests/integration/compat/stored"):  # these have hidden directories
+        shutil.copytree(ROOT / folder, copy / folder, dirs_exist_ok=True)
     done = subprocess.run(
         [sys.executable, "-c", BUILD, str(out)], cwd=copy, capture_output=True, text=True, check=False
     )
