@@ -86,7 +86,8 @@ def status(lab: LabHandle) -> dict[str, Any]:
         with ThreadPoolExecutor(12) as pool:
             return list(pool.map(lambda host: host_status(lab, host), lab.hosts))
 
-    parameters = {key: spec[key] for key in ("nodes", "workers", "wal_dir", "user")} | {
+    parameters = {key: spec[key] for key in ("nodes", "workers", "user")} | {
+        "wal_dir": spec.get("wal_dir", ""),
         "api_hosts": spec.get("api_hosts", 0),
         "units": spec.get("units", ""),
     }
