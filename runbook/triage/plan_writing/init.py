@@ -385,9 +385,7 @@ def _step_to_fresh_hosts(request: InitRequest, hosts: Sequence[HostFacts]) -> Ne
     snapshot = source if is_usable else "SNAPSHOT"
     answering = tuple(word for word, host in zip(request.hosts, hosts, strict=False) if not host.why_silent)
     out = request.out if request.is_restore_by_init and request.out else "new-machines.yaml"
-    notes = (
-        [] if answering else ["if all disks are gone for good: plans a restore on new machines, which --host must name"]
-    )
+    notes = [] if answering else ["if all disks are gone for good: change each --host to a new machine"]
     if not is_usable:
         notes.append("SNAPSHOT is a file on this machine or in a store, with the keys beside it")
     if request.origin:
@@ -421,7 +419,7 @@ def _takes_origins_backups(request: InitRequest, origin: OriginPlan) -> bool:
 def _describe_origin_on_fresh_hosts(request: InitRequest, origin: OriginPlan) -> str:
     file = origin.plan.file
     if _takes_origins_backups(request, origin):
-        return f"with --snapshot {file}, the new plan keeps your custom steps, checks and webhooks"
+        return "the new plan keeps your custom steps, checks and webhooks"
     return f"the new plan lacks the custom steps, checks and webhooks of {file}: copy them into it before the run"
 
 

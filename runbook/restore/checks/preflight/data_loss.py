@@ -355,7 +355,8 @@ def _is_log_of_replaced_data(plan: Plan, report: RecoveryReport) -> bool:
 
 
 def _advise_without_counts(plan: Plan) -> str:
-    return "check whether you have a newer snapshot" if plan.as_restore.was_compared_with_disks else TRIAGE_FIRST
+    needs_no_triage = plan.fresh_hosts or plan.as_restore.was_compared_with_disks  # new machines have no data
+    return "check whether you have a newer snapshot" if needs_no_triage else TRIAGE_FIRST
 
 
 def _uncompared_stakes(members: Sequence[RunningKeys]) -> Stakes:
