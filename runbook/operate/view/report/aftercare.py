@@ -380,8 +380,7 @@ def _suggest_revert(history: RunHistory) -> list[NextStep]:
         if run_id != history.run_id:
             note = "brings back what the earlier restore has lost"
         if may_have_mistake:
-            command += " --through MOMENT"
-            note += ". MOMENT: the end of the mistake"
+            note += ". Add --through to skip a mistake"  # without it, the command says where to find that moment
         steps.append(NextStep(printable(command), note))
     return steps
 

@@ -47,9 +47,10 @@ def test_the_command_names_a_namespace_that_has_lost_work(namespaces, named):
     assert [command.split()[-1] for command in list_revert_commands(namespaces)] == named
 
 
-def test_after_the_restore_of_a_serving_cluster_the_command_asks_for_the_end_of_the_mistake():
-    (command,) = list_revert_commands({"ml": CREATED}, "/gone/restore.yaml", "api")
-    assert command.endswith("-n ml --through MOMENT")
+@pytest.mark.parametrize(("service", "asks"), [("api", True), ("down", False)])
+def test_only_after_the_restore_of_a_serving_cluster_the_note_asks_for_the_end_of_the_mistake(service, asks):
+    (suggestion,) = aftercare.document(replay_restore({"ml": CREATED}, service=service), None)["suggestions"]
+    assert ("--through" in suggestion["note"]) == asks
 
 
 @pytest.mark.parametrize(
