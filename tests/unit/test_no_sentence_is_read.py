@@ -41,6 +41,7 @@ READERS = {
     "plan/known_answers.py": "the shell and Go's runtime",
     "plan/file/yaml_tree.py": "PyYAML",
     "restore/actions/member_probes.py": "etcd",
+    "revert/apply/refusals.py": "kubectl and kube-apiserver",
     "engine/runs/migrations.py": "0.1.0, which stored no code for a refusal",
     "snapshots/stores/bucket_errors.py": "obstore",
     "snapshots/stores/host.py": "strerror",

@@ -51,7 +51,7 @@ def test_an_unknown_key_leads_to_the_command_as_it_was_typed(typed, tmp_path, mo
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("runbook.triage.plan_writing.init.connect", lambda *_: mock.MagicMock())
     monkeypatch.setattr(
-        "runbook.triage.plan_writing.surveying.survey", lambda _, places: (first(places[0], unknown[0]),)
+        "runbook.triage.plan_writing.surveying.survey", lambda _, places, *__: (first(places[0], unknown[0]),)
     )
     typed += " --host cp1 --output json"
     error = json.loads(invoke(*shlex.split(typed)).stdout)
