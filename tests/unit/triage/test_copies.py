@@ -347,7 +347,8 @@ def test_an_undelete_goes_back_to_the_last_backup_with_the_object(tmp_path):
     url = f"file://{tmp_path}/b?latest=verified"
     reader = SimpleNamespace(object=Index.object, current=lambda _: {})
     with contextlib.ExitStack() as held:
-        sources = DeletionSources(Plan("prod", ()), [], held, io.StringIO(), reader)
+        sources = DeletionSources(Plan("prod", ()), [], b"", held, io.StringIO(), ask=None)
+        sources.reader = reader
         (deletion,) = sources.find_deletions(Undelete("configmap/a/gone", source=url))
         assert key in deletion.objects
         assert format_time(2) in deletion.metadata.notes[-1]["saw"]
