@@ -69,7 +69,7 @@ def figures(responder: FakeDriver) -> Iterator[tuple[str, str, str, object]]:
     yield "  with two warnings", "21", "8", lines(responder, [*USUAL, FULL], "run", "--yes", code=3)
     yield "commands with the way out, 1 of 3 dead", "1 of 3", "all", ways_out(responder, "--without m3", "m3")
     yield "commands with the way out, 2 of 3 dead", "0 of 3", "all", ways_out(responder, "runbook triage", "m2", "m3")
-    yield "seconds until a dead host is told", "65", "3", "needs a lab: tests/lab/test_hosts_silence.py"
+    yield "seconds until a dead host is told", "65", "3", "needs a lab: tests/lab/hosts/test_dead_host.py"
     promised = {"drill": ("drill", "--help"), "HTML": ("report", responder.restore(code=3).id, "--output", "html")}
     missing = [name for name, words in promised.items() if responder.runbook(*words, code=None).returncode]
     yield "missing, of `drill` and the HTML report", "both", "none", ", ".join(missing) or "none"

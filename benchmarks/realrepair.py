@@ -20,7 +20,7 @@ from tests.cluster.real.api import Api
 from tests.cluster.real.cluster import is_serving, join_config, kubeadm, not_ready
 from tests.cluster.real.judge import eventually
 from tests.cluster.real.lab import NAME
-from tests.lab.repairkit import plan
+from tests.lab.repair_runs import plan
 from tests.support.driver.real import RealDriver
 
 

@@ -1,6 +1,6 @@
 """Kill a release during an operation, and check that the cluster is whole afterwards."""
 
-from tests.lab.repairkit import members
+from tests.lab.repair_runs import members
 from tests.support.driver.witness import takes_writes
 
 FILES = "find /etc/kubernetes /etc/systemd/system -type f -exec cksum {} + | sort"

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from runbook.engine.runs.journal import Line
 from tests.lab.moments import Moment, Moments
-from tests.lab.repairkit import SSH_CLIENT, on
+from tests.lab.repair_runs import SSH_CLIENT, on
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import takes_writes
 

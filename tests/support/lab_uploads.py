@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from runbook.plan.step import Result, Upload
-from tests.lab.hosts_kit import RUN_DIR, Bench, ListRecorder
+from tests.lab.hosts.ssh_bench import RUN_DIR, Bench, ListRecorder
 
 DEST = f"{RUN_DIR}/it's the file"
 

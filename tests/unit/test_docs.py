@@ -204,7 +204,7 @@ def test_the_output_in_the_manual_is_recorded(name: str) -> None:
     moves = page.moves(read(f"docs/{name}.md"))
     stories = {f"{name}:{move.story}".removesuffix(":") for move in moves}
     typed = {part for lab in ("tutorial", *LABS) for part in lab.split("+") if part.partition(":")[0] == name}
-    assert stories == typed, "tests/lab/test_manual.py must type the page"
+    assert stories == typed, "tests/lab/cli/test_manual.py must type the page"
     assert not [move for move in moves if (move.answer or move.command.startswith("runbook run")) and not move.shown]
     assert not [move.given for move in moves if move.given and not hasattr(scenes, move.given)]
 

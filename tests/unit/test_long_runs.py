@@ -182,7 +182,7 @@ def test_each_drawn_kill_hits_a_command_that_the_run_executes(skips_the_last, ki
 
 @pytest.mark.slow
 def test_a_marker_repeats_only_its_parameter_on_other_series():
-    repeated = {case.name for case in collect(["tests/lab/test_layouts.py"]) if case.etcd}
+    repeated = {case.name for case in collect(["tests/lab/control_plane/test_layouts.py"]) if case.etcd}
     assert repeated == {"a_followed_backup_has_every_write[etcd-unit]"}
 
 

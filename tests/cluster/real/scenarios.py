@@ -16,7 +16,7 @@ from tests.cluster.real.judge import (
     watch_from,
     watches_end,
 )
-from tests.lab.questions import QUESTIONS
+from tests.lab.lab.questions import QUESTIONS
 from tests.support.driver.real import RealDriver, config
 from tests.support.journal_commands import begins
 

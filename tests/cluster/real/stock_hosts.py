@@ -15,7 +15,7 @@ from runbook.lab.layout import Host
 from tests.cluster.real.building import ensure
 from tests.cluster.real.cluster import is_serving
 from tests.cluster.real.judge import eventually, kubelet_of_worker
-from tests.lab.newcomer import HOSTS, newcomer
+from tests.lab.hosts.newcomer import HOSTS, newcomer
 from tests.support.driver.real import RealDriver
 from tests.support.etcd_settings import CONFIG, into_config_file, into_variables
 

@@ -16,7 +16,7 @@ from tests.cluster.real.building import etcd_image
 from tests.cluster.real.judge import eventually, servers_not_ready, silent_controllers
 from tests.cluster.real.outages.outage import PODS_RUN, WORDS
 from tests.cluster.real.writer import Writer
-from tests.lab.repairkit import MANIFESTS, plan
+from tests.lab.repair_runs import MANIFESTS, plan
 from tests.support.driver.real import RealDriver
 
 pytestmark = [pytest.mark.real, pytest.mark.nodes(1)]

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from tests.integration.compat.release_driver import ReleaseDriver
 from tests.lab.addresses import move
-from tests.lab.repairkit import MANIFESTS, plan, restore_alone
+from tests.lab.repair_runs import MANIFESTS, plan, restore_alone
 from tests.lab.stories.cluster import write_note
 from tests.support.lab_shop import delete, open_shop
 

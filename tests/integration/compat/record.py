@@ -35,7 +35,7 @@ from tests.integration.compat.releases import (
     WITH_SPARE_KEYS,
     run,
 )
-from tests.lab import repairkit
+from tests.lab import repair_runs
 from tools import event_reference
 
 HOME = Path("/srv/incident")
@@ -139,8 +139,10 @@ def whole_run(release, at, out, name, plan):
 
 
 def repairs(release, at, out):
-    whole_run(release, at, out, "replace", repairkit.plan(at, {"replace": "m3"}))
-    whole_run(release, at, out, "renewal", repairkit.plan(at, {"renewCertificates": "m1"}, {"renewCertificates": "m2"}))
+    whole_run(release, at, out, "replace", repair_runs.plan(at, {"replace": "m3"}))
+    whole_run(
+        release, at, out, "renewal", repair_runs.plan(at, {"renewCertificates": "m1"}, {"renewCertificates": "m2"})
+    )
 
 
 def units(release, at, out):
@@ -175,7 +177,7 @@ def incident(release, at, out, name):
 def kept_copies(release, at, out):
     """What the laptop keeps against a compaction, with the keys: deleted objects, and the snapshot of a moment."""
     lose_the_shop(at)
-    undelete, kept = repairkit.plan(at, *INCIDENTS["undelete"].repair), out / "kept"
+    undelete, kept = repair_runs.plan(at, *INCIDENTS["undelete"].repair), out / "kept"
     at.killed(release, ("run", undelete, "--yes"), {"event": "finding"})
     shutil.copytree(at.home / "state/deleted", kept / "state/deleted")
     if release in WITH_SPARE_KEYS:
@@ -223,7 +225,7 @@ def hold(release, at, out):
     plan = at.write_backup()
     for _ in range(2):
         at.released(release, "snapshot", "save", plan)
-    repairkit.restore_alone(at, "m3")
+    repair_runs.restore_alone(at, "m3")
     at.released(release, "snapshot", "save", plan, code=3)
     shutil.copytree(at.home / "store", out / "hold/store")
     shutil.copy(at.age_key, out / "hold")

@@ -9,7 +9,7 @@ import subprocess
 import pyrage
 import yaml
 
-from tests.lab.faults.kit import Row
+from tests.lab.faults.rows import Row
 from tests.lab.stories.cluster import write_note
 
 KILLED = """

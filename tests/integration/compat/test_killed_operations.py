@@ -4,7 +4,7 @@ import pytest
 
 from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import WITH_REPAIRS
-from tests.lab.repairkit import LEFT, finish, members, plan, writing
+from tests.lab.repair_runs import LEFT, finish, members, plan, writing
 from tests.support.killed_release import FILES, assert_whole, certificate, kill_after
 
 pytestmark = [

@@ -5,7 +5,7 @@ import pytest
 from tests.integration.compat.incidents import BEFORE_THE_DELETION, FORMER, INCIDENTS, NEW_ADDRESS, lose_the_shop
 from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import WITH_ACCEPTED_REVISION, WITH_FACTS
-from tests.lab.repairkit import LEFT, MANIFESTS, members
+from tests.lab.repair_runs import LEFT, MANIFESTS, members
 from tests.support.driver.witness import takes_writes
 from tests.support.killed_release import FILES, assert_whole, certificate, kill_after
 from tests.support.lab_shop import assert_back, compact, get

@@ -6,7 +6,7 @@ from tests.integration.compat.helm_upgrade import list_helm_statuses, make_a_bad
 from tests.integration.compat.incidents import make_a_bad_sync
 from tests.integration.compat.release_driver import ReleaseDriver
 from tests.integration.compat.releases import WITH_CHANGES, WITH_REVERTS
-from tests.lab.repairkit import LEFT
+from tests.lab.repair_runs import LEFT
 from tests.lab.stories.cluster import read_from_etcd
 from tests.support.lab_shop import compact
 

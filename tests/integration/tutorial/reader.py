@@ -13,7 +13,7 @@ from runbook.lab.demo.shell import PROMPT
 from runbook.lab.handle import OPERATOR
 from tests.integration.tutorial import page, picture, scenes, wording
 from tests.integration.tutorial.shell import BASH, Shell
-from tests.lab.questions import KUBECTL
+from tests.lab.lab.questions import KUBECTL
 
 OUTDATED = "the page is outdated; RUNBOOK_RECORD=1 records it again"
 

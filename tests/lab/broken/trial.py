@@ -14,8 +14,8 @@ from tests.lab.broken.generator import LAYOUTS, Incident, incident
 from tests.lab.broken.judge import Outcome, Verdict, Write, judge
 from tests.lab.broken.responder import Loop
 from tests.lab.faults.triage.damage import do
-from tests.lab.kit import enlarged
-from tests.lab.repairkit import furnished
+from tests.lab.large_databases import enlarged
+from tests.lab.repair_runs import furnished
 from tests.support.driver.lab import LabDriver
 from tests.support.patience import scale_seconds
 from tests.support.waits import set_waits

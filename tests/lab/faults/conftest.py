@@ -14,7 +14,7 @@ import pytest
 
 from runbook.lab import Lab
 from tests.lab.conftest import make_whole
-from tests.lab.faults.kit import Row
+from tests.lab.faults.rows import Row
 
 NAME = f"flt{os.getpid()}"
 Fresh = Callable[..., Row]

@@ -14,8 +14,8 @@ from runbook.plan.file.load import load
 from runbook.plan.step import RunInputs, Target
 from runbook.restore.actions.member_probes import probe_same_data_everywhere
 from tests.lab.faults.conftest import Fresh
-from tests.lab.faults.kit import Row
-from tests.lab.proofkit import HASHES, clause_of, objection
+from tests.lab.faults.rows import Row
+from tests.lab.restore.rig import HASHES, clause_of, objection
 from tests.support.driver.witness import BUMP
 from tests.support.journal_commands import reaches
 from tests.support.patience import eventually

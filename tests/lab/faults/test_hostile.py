@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from runbook.engine.runs.signing import PUBLIC_KEY_FIELD
-from tests.lab.faults.kit import Row
+from tests.lab.faults.rows import Row
 from tests.support.journal_chain import append_chained, make_key
 from tests.support.journal_commands import begins
 

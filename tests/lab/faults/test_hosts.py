@@ -9,8 +9,8 @@ import pytest
 
 from runbook.restore.checks.preflight.members import ADD_MEMBER
 from tests.lab.faults.conftest import Fresh
-from tests.lab.faults.kit import Row
-from tests.lab.kit import mentions
+from tests.lab.faults.rows import Row
+from tests.lab.messages import mentions
 from tests.support.driver.witness import BUMP
 from tests.support.journal_commands import reaches
 from tests.support.login_environments import LOGIN

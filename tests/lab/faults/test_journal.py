@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.faults.kit import Row
+from tests.lab.faults.rows import Row
 from tests.support.journal_commands import begins, reaches
 
 pytestmark = pytest.mark.timeout(1200)

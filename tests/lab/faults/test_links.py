@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from runbook.engine.runs.journal import Line
-from tests.lab.faults.kit import Row
+from tests.lab.faults.rows import Row
 from tests.support.journal_commands import begins, ends, reaches
 from tests.support.patience import eventually
 

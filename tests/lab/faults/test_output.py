@@ -9,7 +9,7 @@ import pytest
 
 from runbook.base.waits import WAITS
 from runbook.operate.replay import replay
-from tests.lab.faults.kit import Row
+from tests.lab.faults.rows import Row
 from tests.lab.unread import Unread
 from tests.support.patience import scale_seconds
 

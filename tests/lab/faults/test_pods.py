@@ -4,8 +4,8 @@ from collections.abc import Callable
 from functools import partial
 
 from runbook.restore.checks.preflight.members import ADD_MEMBER
-from tests.lab.faults.kit import Row
-from tests.lab.kit import mentions
+from tests.lab.faults.rows import Row
+from tests.lab.messages import mentions
 from tests.support.lab_pod_edits import Pod, edit, put
 
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.lab.faults.kit import Row
+from tests.lab.faults.rows import Row
 from tests.support.driver.witness import BUMP
 from tests.support.errors import next_steps
 from tests.support.journal_commands import begins, reaches

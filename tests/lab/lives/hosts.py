@@ -9,7 +9,7 @@ import re
 import shlex
 from collections.abc import Iterable
 
-from tests.lab.faults.kit import Row
+from tests.lab.faults.rows import Row
 from tests.lab.faults.triage.damage import do
 from tests.support.driver.witness import takes_writes
 

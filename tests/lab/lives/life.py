@@ -15,7 +15,7 @@ from pathlib import Path
 import yaml
 
 from runbook.lab import Lab
-from tests.lab.faults.kit import Row
+from tests.lab.faults.rows import Row
 from tests.lab.lives import hosts
 from tests.lab.lives.ledger import Fate, Ledger, Verdict
 from tests.support.patience import scale_seconds

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.faults.triage.kit import Up
-from tests.lab.kit import enlarged
+from tests.lab.faults.triage.fixture_types import Up
+from tests.lab.large_databases import enlarged
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import NAMESPACE
 

@@ -22,7 +22,7 @@ import pytest
 import yaml
 
 from tests.lab.faults.triage.damage import do
-from tests.lab.faults.triage.kit import Up
+from tests.lab.faults.triage.fixture_types import Up
 from tests.support.patience import eventually
 
 TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())

@@ -4,7 +4,7 @@ import pytest
 
 from runbook.lab.handle import WAL_DIR
 from tests.lab.faults.triage.damage import do
-from tests.lab.faults.triage.kit import Up
+from tests.lab.faults.triage.fixture_types import Up
 from tests.support.driver.lab import LabDriver
 
 MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"

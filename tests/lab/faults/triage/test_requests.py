@@ -1,6 +1,6 @@
 """Faults on the way of a request, while etcd has all its data."""
 
-from tests.lab.faults.triage.kit import Up
+from tests.lab.faults.triage.fixture_types import Up
 
 CONFIGS = "/etc/kubernetes"
 

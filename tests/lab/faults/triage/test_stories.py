@@ -12,7 +12,7 @@ import pytest
 from runbook.lab.fill import connect_etcd
 from runbook.lab.handle import WAL_DIR
 from tests.lab.faults.triage.damage import do, logged
-from tests.lab.faults.triage.kit import Up
+from tests.lab.faults.triage.fixture_types import Up
 from tests.support.driver.witness import takes_writes
 from tests.support.lab_recovery import kill_etcd
 from tests.support.patience import eventually

@@ -1,4 +1,7 @@
-"""The YAML of `snapshot extract` loads as the same object. In tests/lab/test_objects.py, Kubernetes is the judge."""
+"""The YAML of `snapshot extract` loads as the same object.
+
+In tests/lab/snapshots/test_extracted_objects.py, Kubernetes is the judge.
+"""
 
 import json
 from unittest import mock

@@ -1,4 +1,7 @@
-"""A dead cluster's snapshot names the Cluster. `tests/lab/test_sites.py` follows it through a run."""
+"""A dead cluster's snapshot names the Cluster.
+
+`tests/lab/control_plane/test_audited_cluster_api_host.py` follows it through a run.
+"""
 
 import json
 

@@ -1,4 +1,4 @@
-"""The reader of etcd's log, on logs that are written by hand; the real etcd's are in ``test_wal_etcd.py``."""
+"""The reader of etcd's log, on logs that are written by hand; the real etcd's are in ``test_real_log.py``."""
 
 import dataclasses
 

@@ -1,4 +1,4 @@
-"""`--kubeconfig` with a stand-in for kubectl. `tests/lab/test_on_the_host.py` has the real one."""
+"""`--kubeconfig` with a stand-in for kubectl. `tests/lab/cli/test_on_the_host.py` has the real one."""
 
 import json
 import shutil

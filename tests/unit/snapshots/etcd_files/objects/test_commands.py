@@ -1,4 +1,7 @@
-"""`snapshot extract` and `snapshot diff` on made objects. In tests/lab/test_objects.py, Kubernetes is the judge."""
+"""`snapshot extract` and `snapshot diff` on made objects.
+
+In tests/lab/snapshots/test_extracted_objects.py, Kubernetes is the judge.
+"""
 
 import base64
 import contextlib

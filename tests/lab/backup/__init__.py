@@ -1,0 +1,1 @@
+"""Snapshots that are saved, scheduled and followed on a real control plane."""

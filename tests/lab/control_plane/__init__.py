@@ -1,0 +1,1 @@
+"""Hosts as other people set them up: layouts, installers, runtimes and versions."""

@@ -1,0 +1,1 @@
+"""Runs that are halted, continued and taken over on real hosts."""

@@ -1,0 +1,1 @@
+"""Access to the hosts, against real SSH servers."""

@@ -1,0 +1,1 @@
+"""What a run refuses, what it counts as lost, and what `finish` keeps."""

@@ -1,0 +1,1 @@
+"""Reading, storing and choosing the data of a real etcd."""

@@ -1,0 +1,1 @@
+"""`triage`, `init` and `diagnose`. Damaged clusters are in `faults/triage`."""
