@@ -54,13 +54,13 @@ more-tools: setup tools kube-apiserver ## install the programs that test-more ne
 	$(BIN)/python -m tests.lab.systems
 
 lab-tools: more-tools etcd-3.6 etcd-3.7 ## install the programs of the gate's labs
-	@sh tools/packages.sh strace:strace jq:jq
+	@sh tools/packages.sh strace:strace jq:jq fish:fish ksh:ksh tcsh:tcsh csh:csh
 
 real-tools: more-tools ## build the newest Kubernetes for the real cluster
 	$(BIN)/python -m tests.cluster.real build
 
 soak-tools: lab-tools stores real-tools ## install the programs of all long tests
-	@sh tools/packages.sh chromium:chromium chromedriver:chromium-driver fish:fish ksh:ksh tcsh:tcsh csh:csh
+	@sh tools/packages.sh chromium:chromium chromedriver:chromium-driver
 
 PACKAGES = ssh:openssh-client busybox:busybox shellcheck:shellcheck systemd-analyze:systemd git:git zsh:zsh curl:curl rclone:rclone
 

@@ -10,7 +10,7 @@ import pytest
 from tests.lab.moments import SEEDED, Moments
 from tools.long import gate, parts, soak
 from tools.long.cases import NEWEST, ROOT, Case, cases_of, collect
-from tools.long.draws import Draw
+from tools.long.draws import BY_FOLDER, Draw
 from tools.long.sitting import Sitting
 
 SUITE = """
@@ -41,6 +41,18 @@ class TestClass:
 def test_costly(): pass
 @pytest.mark.long
 def test_unmarked(): pass
+"""
+UNMARKED_SUITE = """
+import pytest
+pytestmark = pytest.mark.lab
+@pytest.mark.parametrize("number", [1, 2])
+def test_plain(number): pass
+@pytest.mark.in_ci
+def test_story(): pass
+@pytest.mark.sweep
+def test_sweep(): pass
+@pytest.mark.gate("labs")
+def test_marked(): pass
 """
 MISTAKES = """
 @pytest.mark.gate("labs")
@@ -123,6 +135,22 @@ def test_the_markers_decide_which_tests_a_part_has(suite_file):
 
 
 @pytest.mark.slow
+def test_a_seed_draws_one_test_from_each_folder_and_no_sweep(suite_file):
+    files = ["tests/lab/hosts/test_a.py", "tests/lab/hosts/test_b.py", "tests/lab/repair/test_c.py"]
+    for file in [*files, "tests/unit/test_d.py"]:
+        path = suite_file.parent / file
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(UNMARKED_SUITE)
+    cases = collect([str(suite_file.parent)])
+
+    outcomes = [parts.chosen(BY_FOLDER, cases, seed) for seed in range(50)]
+    for outcome in outcomes:
+        assert [case.file.split("/")[2] for case in outcome] == ["hosts", "repair"]
+    drawn = {case.test for outcome in outcomes for case in outcome}
+    assert drawn == {f"{file}::test_plain[{number}]" for file in files for number in (1, 2)}
+
+
+@pytest.mark.slow
 def test_each_test_with_a_wrong_marker_is_named_even_beside_correct_ones(suite_file):
     suite_file.write_text(MARKED_SUITE + MISTAKES)
     with pytest.raises(SystemExit) as refusal:
@@ -193,9 +221,10 @@ def test_each_part_of_the_gate_has_its_tests():
         assert parts.chosen(name, cases, 1)
     assert {(case.etcd, case.ssh) for case in parts.chosen("kills", cases, 1)} == set(parts.MIXES)
     assert parts.chosen("real", cases, 1)[0].name == "survivor"  # It wants a cluster that was never restored.
-    marked_files = {case.file for case in cases if case.draws}
+    files_with_draws = {case.file for case in cases if case.draws}
     drawn_files = {case.file for name in parts.DRAWN for seed in range(30) for case in parts.chosen(name, cases, seed)}
-    assert drawn_files == marked_files
+    drawn_files |= {case.file for seed in range(30, 200) for case in parts.chosen(BY_FOLDER, cases, seed)}
+    assert drawn_files == files_with_draws
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""What a test's markers say about its place in the release gate."""
+"""What a test's markers and its folder say about its place in the release gate."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -12,6 +12,10 @@ SAMPLES = {"costly": 2, "sampled": 4}
 """How many tests with each of these markers the part `samples` draws from a file."""
 MARKERS = ("gate", *SAMPLES)
 OPTIONS = ("most", "only", "group")
+BY_FOLDER = "folders"
+"""This part needs no marker. From each folder, it draws one file, and one of that file's long tests."""
+FOLDERS = ("tests/lab/", "tests/integration/compat/")
+"""That part draws from these folders, and from each one below them. It leaves out sweeps, and what has a draw."""
 
 
 @dataclass(frozen=True, order=True)
@@ -36,7 +40,14 @@ def draws_of(item: pytest.Item) -> list[Draw]:
         if _has_parameters_of(marker, item):
             options = {**marker.kwargs, "only": str(marker.kwargs.get("only", ""))}
             draws.append(Draw(file, *marker.args, **options))
+    if not draws and _is_drawn_by_folder(item):
+        return [Draw(file, BY_FOLDER, most=1, group=file.rpartition("/")[0])]
     return draws
+
+
+def _is_drawn_by_folder(item: pytest.Item) -> bool:
+    is_long = targets.target_of(item) == targets.LONG
+    return is_long and item.nodeid.startswith(FOLDERS) and not item.get_closest_marker("sweep")
 
 
 def find_mistakes(items: Sequence[pytest.Item]) -> Iterator[str]:

@@ -1,6 +1,6 @@
 """The parts of `make release-gate`, and how a seed draws their tests. All must end within two hours on two cores.
 
-A test joins a part with the marker ``gate``, which ``docs/dev/testing.md`` describes.
+A test joins a part by its folder, or with the marker ``gate``. ``docs/dev/testing.md`` describes both.
 """
 
 import itertools
@@ -10,16 +10,17 @@ from dataclasses import replace
 
 from tests.cluster.real.__main__ import SCENARIOS
 from tests.support import seeds, targets
-from tools.long.cases import OTHER_SERIES, Case
-from tools.long.draws import MARKERS, Draw
+from tools.long.cases import OTHER_SERIES, ROOT, Case
+from tools.long.draws import BY_FOLDER, FOLDERS, MARKERS, Draw
 
 TARGETS = {"test": "test"}
 """The parts that are targets of Make. The slow tests of CI are no part, because a release needs CI too."""
-DRAWN = ("samples", "proof", "sweep", "labs", "kills", "faults", "compat", "real")
+DRAWN = ("samples", "proof", "sweep", "labs", "kills", "faults", "compat", BY_FOLDER, "real")
 NAMES = (*TARGETS, *DRAWN)
 NEEDS = {
     "samples": ("lab-tools", "stores"),
     **dict.fromkeys(("labs", "kills", "faults", "compat"), ("lab-tools",)),
+    BY_FOLDER: ("lab-tools", "stores", "real-tools"),
     "real": ("real-tools",),
 }
 """The targets that install a part's programs. Their time does not count."""
@@ -35,7 +36,8 @@ def files() -> list[str]:
     """Return the files that have tests of the gate. The real cluster's scenarios keep the order of `make real`."""
     marked = targets.files_with(*MARKERS)
     scenarios = [file for file in SCENARIOS if file in marked]
-    return [file for file in marked if file not in scenarios] + scenarios
+    in_folders = {str(file) for folder in FOLDERS for file in (ROOT / folder).rglob("test_*.py")}
+    return sorted(in_folders.union(marked).difference(scenarios)) + scenarios
 
 
 def chosen(name: str, cases: Sequence[Case], seed: int) -> list[Case]:
@@ -59,16 +61,17 @@ def chosen(name: str, cases: Sequence[Case], seed: int) -> list[Case]:
 def _require_known_names(draw: Draw) -> None:
     if draw.part not in DRAWN:
         raise LookupError(f"{draw.file} names the part {draw.part}, but the parts are {', '.join(DRAWN)}")
-    if draw.group and draw.group not in GROUPS:
+    if draw.group and draw.group not in GROUPS and draw.part != BY_FOLDER:
         raise LookupError(f"{draw.file} names the group {draw.group}, but the groups are {', '.join(GROUPS)}")
 
 
 def _choose_draws(draws: Sequence[Draw], seed: int) -> list[Draw]:
-    """Return the draws outside the groups, and the seed's choice from each group."""
+    """Return the draws outside the groups, and the seed's choice from each group. A folder is a group too."""
     taken = [draw for draw in draws if not draw.group]
-    for group, count in GROUPS.items():
-        if members := sorted(draw for draw in draws if draw.group == group):
-            taken += seeds.random_for(group, seed).sample(members, min(count, len(members)))
+    for group in {draw.group for draw in draws if draw.group}:
+        members = sorted(draw for draw in draws if draw.group == group)
+        count = min(GROUPS.get(group, 1), len(members))
+        taken += seeds.random_for(group, seed).sample(members, count)
     return taken
 
 
