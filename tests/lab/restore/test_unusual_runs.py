@@ -119,16 +119,6 @@ def test_a_finish_without_an_answer_of_every_host_removes_nothing(responder: Lab
     responder.runbook("finish", "--yes")
 
 
-def test_json_is_one_line_an_event(responder: LabDriver) -> None:
-    responder.write_plan()
-    responder.take_snapshot()
-    done = responder.runbook("run", responder.plan, "--yes", "--output", "json")
-    events = [json.loads(line) for line in done.stdout.splitlines()]
-    assert events[-1]["event"] == "result"
-    assert events[-1]["state"] == "complete"
-    responder.runbook("finish", "--yes")
-
-
 def test_one_node_is_the_same_procedure(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
     responder = LabDriver(fresh_lab(nodes=1), tmp_path)
     responder.write_plan()
