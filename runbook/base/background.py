@@ -5,6 +5,7 @@ delay Ctrl-C for a minute or longer.
 """
 
 import contextlib
+import importlib
 import queue
 import threading
 from collections.abc import Callable, Iterable, Iterator
@@ -32,6 +33,11 @@ def run_in_thread[T](work: Callable[[], T]) -> Future[T]:
 
     threading.Thread(target=run, daemon=True).start()
     return future
+
+
+def import_meanwhile(modules: Iterable[str]) -> None:
+    """Import modules that the command needs later, while it waits for its hosts. A failure shows when they are used."""
+    run_in_thread(lambda: list(map(importlib.import_module, modules)))
 
 
 def ends_within[T](call: Future[T], seconds: float) -> bool:

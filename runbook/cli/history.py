@@ -24,8 +24,8 @@ from runbook.revert.view import history as view
 from runbook.revert.view.history_changes import format_changes, list_changes, needs_whole_log
 from runbook.revert.view.history_search import ChangeFilter, ChangeSearch
 from runbook.snapshots.members.recovery.change_log import Restore
-from runbook.triage.plan_writing.init import InitRequest, make_plan, parse_login
 lazy from runbook.cli.history_change import show_change
+lazy from runbook.triage.plan_writing.init import InitRequest, make_plan, parse_login
 
 HINT = "Times are in UTC, and can be some seconds early. ~ marks an estimated revision."
 RESTORE_HINT = "To restore the whole cluster instead, use ?until= with the number minus 1."

@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 
 from runbook.base import process
-from runbook.base.background import run_in_thread
+from runbook.base.background import import_meanwhile, run_in_thread
 from runbook.base.errors import NextStep, NotFound, RepeatCommand, format_closing
 from runbook.base.pasting import format_command
 from runbook.cli.login_options import missing_host_error, with_host_options
@@ -25,16 +25,24 @@ from runbook.plan.file.builder import naming_timeout_option
 from runbook.plan.login_options import LoginOptions
 from runbook.plan.plan import RestorePlan, Snapshot
 from runbook.plan.repairs import Undelete
-from runbook.revert.preparation.backup_search import Backups
-from runbook.revert.preparation.deleted_objects import open_sources
-from runbook.revert.preparation.deletion_sources import DeletionSources
-from runbook.revert.preparation.found_objects import FoundObjects
 from runbook.triage.plan_writing import output_file, repair_writer
 from runbook.triage.plan_writing.init import InitRequest, parse_login
 from runbook.triage.plan_writing.plan_writer import PLACEHOLDER
 lazy from runbook.cli.run import run_plan
 lazy from runbook.operate.finish import close_expired_runs
+lazy from runbook.revert.preparation.backup_search import Backups
+lazy from runbook.revert.preparation.deleted_objects import open_sources
+lazy from runbook.revert.preparation.deletion_sources import DeletionSources
+lazy from runbook.revert.preparation.found_objects import FoundObjects
 
+RUN_MODULES = (
+    "runbook.cli.run",
+    "runbook.revert.extension",
+    "runbook.revert.check_lists",
+    "runbook.operate.finish",
+    "structlog",
+)
+"""A run needs these. They are imported while the search waits for the hosts."""
 _FILE = click.Path(path_type=Path)
 PLAN = click.option(
     "--plan",
@@ -121,7 +129,7 @@ def build_request(
 
 
 @contextlib.contextmanager
-def open_cluster(request: InitRequest) -> Iterator[Cluster]:
+def open_cluster(request: InitRequest, *, runs_plan: bool = False) -> Iterator[Cluster]:
     """Ask the hosts how they are set up. Within the block, the backups of the team's plan can be read."""
     process.outlive_terminal()
     origin = request.origin
@@ -129,6 +137,8 @@ def open_cluster(request: InitRequest) -> Iterator[Cluster]:
     with process.interrupt_on_signals(), opening_backups, sharing_logins():
         # in another thread, because no store is reached from a lab's network
         draft = run_in_thread(lambda: repair_writer.draft_undelete(request)).result()
+        if runs_plan:
+            import_meanwhile(RUN_MODULES)
         planned = origin.plan.snapshot if origin and _names_source(origin.plan) else None
         yield Cluster(draft, planned, request.out or _choose_plan_path(request.verb))
 

@@ -23,10 +23,10 @@ from runbook.operate.outcome import NothingToDo, Outcome
 from runbook.operate.registry import extension_of_run
 from runbook.operate.view.progress.json_lines import JsonView, ResultFields
 from runbook.operate.view.progress.listener import ProgressView, describe_dropped, make_dropped_event
-from runbook.operate.view.progress.live import LiveView
 from runbook.operate.view.progress.plain import PlainView
 from runbook.operate.view.progress.relay import NonBlockingStream
 from runbook.operate.view.report import aftercare
+lazy from runbook.operate.view.progress.live import LiveView
 
 
 def listener_for(output: str) -> ProgressView:

@@ -24,12 +24,12 @@ from runbook.plan.recovery_url import (
     with_until,
 )
 from runbook.plan.repairs import ALL_OBJECTS, Revert
-from runbook.revert.changes.related import RelatedChange
-from runbook.revert.preparation.change_search import ChangeSearch
-from runbook.revert.preparation.lost_work_sources import list_candidates
-from runbook.revert.preparation.search import find_objects, take_first
-from runbook.revert.view.change_details import format_related
 from runbook.triage.plan_writing import output_file
+lazy from runbook.revert.changes.related import RelatedChange
+lazy from runbook.revert.preparation.change_search import ChangeSearch
+lazy from runbook.revert.preparation.lost_work_sources import list_candidates
+lazy from runbook.revert.preparation.search import find_objects, take_first
+lazy from runbook.revert.view.change_details import format_related
 
 
 def _parse_moment(_context: click.Context, option: click.Parameter, text: str | None) -> str:
@@ -161,7 +161,7 @@ def revert(
     request = object_plans.build_request("revert", plan, hosts, login_options, snapshot, out)
     output_file.require_writable(out, force)
     listing = _list_changes_command(plan)
-    with object_plans.open_cluster(request) as cluster:
+    with object_plans.open_cluster(request, runs_plan=not out) as cluster:
         source = cluster.draft.typed_source or MEMBERS_URL
         entries = [replace(entry, source=with_until(source, to) if to else source) for entry in entries]
         try:

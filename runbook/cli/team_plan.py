@@ -10,13 +10,13 @@ import click
 
 from runbook.base.text import visible
 from runbook.hosts.connecting import require_local_node_is_here
-from runbook.operate.selection.plan_handle import load_handle
 from runbook.plan.file import load as planfile
 from runbook.plan.file.problems import PlanErrors
 from runbook.plan.login_options import LoginOptions
 from runbook.plan.plan import RestorePlan
-from runbook.triage.plan_writing.init import InitRequest
-from runbook.triage.plan_writing.origin import OriginPlan
+lazy from runbook.operate.selection.plan_handle import load_handle
+lazy from runbook.triage.plan_writing.init import InitRequest
+lazy from runbook.triage.plan_writing.origin import OriginPlan
 
 PLAN_VARIABLE = "RUNBOOK_PLAN"
 

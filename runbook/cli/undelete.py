@@ -16,11 +16,11 @@ from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option,
 from runbook.cli.team_plan import find_team_plan
 from runbook.plan.login_options import LoginOptions
 from runbook.plan.repairs import Undelete
-from runbook.revert.preparation.backup_search import suggest_backup, suggest_other_backup
-from runbook.revert.preparation.found_objects import FoundObjects
-from runbook.revert.preparation.recent_deletions import NamespaceExists
-from runbook.revert.preparation.search import find_objects
 from runbook.triage.plan_writing import output_file
+lazy from runbook.revert.preparation.backup_search import suggest_backup, suggest_other_backup
+lazy from runbook.revert.preparation.found_objects import FoundObjects
+lazy from runbook.revert.preparation.recent_deletions import NamespaceExists
+lazy from runbook.revert.preparation.search import find_objects
 
 
 @click.command(epilog="Example: runbook undelete namespace/shop --plan restore.yaml")
@@ -86,7 +86,7 @@ def undelete(
     entries = _build_entries(names, namespace, template)
     request = object_plans.build_request("undelete", find_team_plan(plan, hosts), hosts, login_options, snapshot, out)
     output_file.require_writable(out, force)
-    with object_plans.open_cluster(request) as cluster:
+    with object_plans.open_cluster(request, runs_plan=not out) as cluster:
         entries = [replace(entry, source=cluster.draft.typed_source) for entry in entries]
         try:
             found = _find(cluster, entries)

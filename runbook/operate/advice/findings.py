@@ -248,9 +248,10 @@ def drop_unfounded_passes(
     findings: Sequence[Finding], targets: Sequence[Target], unasked_hosts: Mapping[str, Collection[str]]
 ) -> list[Finding]:
     """Remove the "ok" findings of a check if no host has answered it."""
-    checks = known_checks()
     unanswered_ids = {
-        check for check, hosts in unasked_hosts.items() if len(_hosts_asked_by(checks[check], targets)) == len(hosts)
+        check
+        for check, hosts in unasked_hosts.items()
+        if len(_hosts_asked_by(known_checks()[check], targets)) == len(hosts)
     }
     return [finding for finding in findings if not (finding.severity == "ok" and finding.check in unanswered_ids)]
 

@@ -43,7 +43,6 @@ from runbook.plan.recovery_url import is_salvage
 from runbook.plan.step import RunInputs, Target
 from runbook.plan.time_limit import COMMAND_TIMEOUT_OPTION, DEFAULT_COMMAND_TIMEOUT, TimeLimit
 from runbook.plan.transport import READ_ONLY_CLAIM
-from runbook.snapshots.stores import bucket
 from runbook.snapshots.stores.copying import shared_copy
 from runbook.snapshots.stores.known_location import find_location
 from runbook.triage.plan_writing import (
@@ -73,6 +72,7 @@ from runbook.triage.plan_writing.snapshot_argument import (
 from runbook.triage.plan_writing.stored_nodes import NodeReader
 from runbook.triage.plan_writing.surveying import describe_missed_backups
 from runbook.triage.plan_writing.validation import host_twice_error, make_draft, require_distinct_machines
+lazy from runbook.snapshots.stores import bucket
 lazy from runbook.triage.plan_writing import fresh_hosts
 
 LOOKUP_TIMEOUT = 2.0

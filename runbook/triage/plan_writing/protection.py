@@ -13,9 +13,9 @@ from runbook.base.files import flush_to_disk, sync_name
 from runbook.base.redaction.typed import mask_input
 from runbook.plan.file.locations import check_endpoint_url, check_store_url
 from runbook.plan.plan import StoreLocation
-from runbook.snapshots.stores.bucket import with_shell_settings
 from runbook.triage.plan_writing.git_ignore import is_in_work_tree, keep_out_of_git
 from runbook.triage.plan_writing.output_file import NO_PLAN
+lazy from runbook.snapshots.stores.bucket import with_shell_settings
 
 DEFAULT_KEY_FILE = "backup.key"
 _COLLECTORS = ("/var/lib/prometheus/node-exporter", "/var/lib/node_exporter/textfile_collector")

@@ -1,5 +1,6 @@
 """The group of all verbs: found by their modules, and imported only when typed."""
 
+import importlib.util
 import os
 import shutil
 import subprocess
@@ -12,6 +13,7 @@ import pytest
 from benchmarks import startup
 from runbook.cli.lazy_group import LazyGroup
 from runbook.cli.main import cli
+from runbook.cli.object_plans import RUN_MODULES
 from runbook.operate.registry import known_checks
 from runbook.plan import check_ids
 from tests.support.driver.in_process import invoke
@@ -107,6 +109,9 @@ def test_the_readers_of_a_run_import_nothing_that_drives_or_draws_one(tmp_path: 
             pytest.param(f"cli.{verb}", {"runbook.repair", "runbook.revert"}, id=verb)
             for verb in ("run", "resume", "rollback")
         ),
+        pytest.param("cli.history", {"runbook.triage.plan_writing.init"}, id="history"),
+        pytest.param("cli.revert", {"runbook.cli.run", "runbook.revert.preparation.search"}, id="revert"),
+        pytest.param("cli.output", {"runbook.operate.view.progress.live"}, id="output"),
         pytest.param("snapshots.stores.providers.aws_profile", {"botocore"}, id="aws"),
     ],
 )
@@ -114,6 +119,11 @@ def test_what_only_some_cases_need_is_imported_lazily(module: str, unneeded: set
     argv = [sys.executable, "-c", f"import sys, runbook.{module}; print(*sys.modules)"]
     imported = set(subprocess.run(argv, capture_output=True, text=True, check=True).stdout.split())
     assert not imported & unneeded
+
+
+@pytest.mark.parametrize("module", RUN_MODULES)
+def test_each_module_that_a_revert_imports_ahead_exists(module):
+    assert importlib.util.find_spec(module)
 
 
 def test_each_check_id_that_the_readers_look_for_is_that_of_a_check() -> None:
