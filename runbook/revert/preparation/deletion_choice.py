@@ -151,21 +151,7 @@ class DeletionChooser:
         named_copy = (
             approved_copy if approved_copy and approved_copy.path.exists() else KeptCopy.from_source(entry.source)
         )
-        if named_copy:
-            from_source = {KeptCopy.with_name(named_copy.path.name): named_copy.require_deletion(self._secret)}
-            from_copies = {}
-        else:
-            from_copies = {
-                copy: deletion
-                for copy, deletion in self._saved_deletions.items()
-                if deletion and _copy_matches_entry(entry, copy, deletion, self._legacy_copy)
-            }
-            from_source = self._search_source(entry, from_copies)
-        deletions = from_copies | from_source
-        candidates = [self._build_candidate(entry, copy, deletion) for copy, deletion in deletions.items()]
-        if entry.source:  # its file may have been replaced since a copy was kept
-            candidates = [candidate for candidate in candidates if candidate.copy in from_source] or candidates
-        candidates = choice.one_per_life(candidates)
+        candidates, from_source = self._list_candidates(entry, named_copy)
         selected = choice.choose_intended(candidates)
         if approved_copy and not named_copy and approved_copy != selected.copy:
             raise Refused(
@@ -184,15 +170,39 @@ class DeletionChooser:
                 record.plan = str(self._plan.file.absolute())
                 record.chosen = time.time()
                 record.undone = 0
+        notes = self._list_notes(entry, selected, is_in_source=bool(from_source))
+        alternatives = [candidate for candidate in candidates if candidate is not selected]
+        return _Choice(entry, selected, alternatives, notes, is_only_in_saved_copy=selected.copy not in from_source)
+
+    def _list_candidates(
+        self, entry: Undelete, named_copy: KeptCopy | None
+    ) -> tuple[list[DeletionCandidate], set[KeptCopy]]:
+        """Return the entry's deletions, the latest first, and the copies of those that its source has."""
+        if named_copy:
+            from_source = {KeptCopy.with_name(named_copy.path.name): named_copy.require_deletion(self._secret)}
+            from_copies = {}
+        else:
+            from_copies = {
+                copy: deletion
+                for copy, deletion in self._saved_deletions.items()
+                if deletion and _copy_matches_entry(entry, copy, deletion, self._legacy_copy)
+            }
+            from_source = self._search_source(entry, from_copies)
+        deletions = from_copies | from_source
+        candidates = [self._build_candidate(entry, copy, deletion) for copy, deletion in deletions.items()]
+        if entry.source:  # its file may have been replaced since a copy was kept
+            candidates = [candidate for candidate in candidates if candidate.copy in from_source] or candidates
+        return choice.one_per_life(candidates), set(from_source)
+
+    def _list_notes(self, entry: Undelete, selected: DeletionCandidate, *, is_in_source: bool) -> list[ParcelNote]:
         notes = [self._source_note(entry, selected), *(ParcelNote(**note) for note in selected.deletion.metadata.notes)]
         if selected.deletion.metadata.late:
             notes.append(_late_writes_note(selected))
-        if selected.name in selected.record.settled and not from_source:
+        if selected.name in selected.record.settled and not is_in_source:
             notes.append(_earlier_deletion_note(entry))
         if selected.deletion.parcel:
             notes.append(migrations.describe_bare_parcel())
-        alternatives = [candidate for candidate in candidates if candidate is not selected]
-        return _Choice(entry, selected, alternatives, notes, is_only_in_saved_copy=selected.copy not in from_source)
+        return notes
 
     def _find_later_deletion(
         self, entry: Undelete, saved: DeletionCandidate
