@@ -180,7 +180,10 @@ class Executor:
             else:
                 ready_probes[target.name] = self.recent_answers.unanswered_part(target.name, step.ready(target))
         done_probes = {target.name: step.done(target) for target in targets}
+        asked_at = dict.fromkeys(done_probes, self.clock.monotonic())
         answers, readiness = ask_if_done_or_ready(self.hosts, done_probes, ready_probes)
+        if all(answer.is_yes for answer in answers.values()):  # the step is skipped, and the next one relies on it
+            self.recent_answers.remember(done_probes, asked_at)
 
         not_done = [host for host, answer in answers.items() if answer.is_no]
         self.known_not_done.remember(step, [host for host in not_done if host in self.idle_hosts])

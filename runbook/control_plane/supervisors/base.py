@@ -94,6 +94,10 @@ class Supervisor(ABC):
     def stop(self, *services: str) -> Sequence[Command]:
         """Stop those of the services that the host runs, wait for their end, and keep them from starting again."""
 
+    def stop_with_dead_etcd(self, *services: str) -> Sequence[Command]:
+        """Stop the services, and also this host's member if it is dead and a separate stop would take longer."""
+        return self.stop(*services)
+
     @abstractmethod
     def stopped(self, *services: str) -> Probe:
         """Return a probe that passes if none of the services runs, and nothing will start one of them."""

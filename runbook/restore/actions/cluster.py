@@ -23,6 +23,7 @@ def await_followers_stopped(target: Target, *, record_serving: bool) -> Command:
     timeout = WAITS.followers_stop
     args = (
         target.generation_dir if record_serving else "",
+        target.run_dir,
         str(client_port(target)),
         str(peer_port(target)),
         str(timeout),

@@ -33,6 +33,12 @@ def _probe_members_still_agree(target: Target) -> Probe:
     return probe_same_data_everywhere(target, brief=True).within(target.plan.timeouts.quorum)
 
 
+def _may_stop_dead_etcd_early(target: Target) -> bool:
+    """Return True if `StopApiServers` may stop this host's member. Only the first generation does so."""
+    pods = target.plan.pod_services(target.node)
+    return ETCD in pods and API_SERVER in pods and not target.inputs.generation.is_rollback
+
+
 class StopApiServers(Step, id="StopApiServers"):
     """Stop API servers, schedulers and controller-managers on every host.
 
@@ -40,6 +46,9 @@ class StopApiServers(Step, id="StopApiServers"):
     the API server, wait for it if it was ready before, start the other two, then restart the kubelet. Otherwise the
     kubelet may take over a minute to reconnect, and starts no new pods until then. If a rollback is undone, its
     snapshot of the data in use is removed once etcd serves that data.
+
+    A dead member has no last revision to read, so its manifest is parked here too, and the undo puts it back. If all
+    members are dead, `StopEtcd` only has to confirm that they are stopped.
     """
 
     short_title = "Stop API servers and controllers"
@@ -67,20 +76,32 @@ class StopApiServers(Step, id="StopApiServers"):
         return host.probe_locked(target) if target.inputs.was_revived else self.ready(target)
 
     def do(self, target: Target) -> Sequence[Action]:
-        return [cluster.record_api_readiness(target), *supervisor(target).stop(API_SERVER, *CONTROLLERS)]
+        # After a revival, this step may be repeated behind `StartEtcd`, and nothing would start the member again.
+        if _may_stop_dead_etcd_early(target) and not target.inputs.was_revived:
+            stop = supervisor(target).stop_with_dead_etcd(API_SERVER, *CONTROLLERS)
+        else:
+            stop = supervisor(target).stop(API_SERVER, *CONTROLLERS)
+        return [cluster.record_api_readiness(target), *stop]
 
     def done(self, target: Target) -> Probe:
         return (supervisor(target).stopped(API_SERVER, *CONTROLLERS) & ports.api_closed(target)).within(10)
 
     def undo(self, target: Target) -> Sequence[Action]:
+        start_etcd = [supervisor(target).undo_stop(ETCD)] if _may_stop_dead_etcd_early(target) else []
         await_local_etcd = [cluster.await_etcd(target)] if target.runs_service(ETCD) else []
-        start_api = [*await_local_etcd, supervisor(target).undo_stop(API_SERVER), cluster.await_api(target)]
+        start_api = [
+            *start_etcd,
+            *await_local_etcd,
+            supervisor(target).undo_stop(API_SERVER),
+            cluster.await_api(target),
+        ]
         # Before the controllers start, because their manifests are what `undone` looks for.
         start_controllers = supervisor(target).undo_stop(*CONTROLLERS)
         return [*start_api, *cluster.remove_discarded_snapshot(target), start_controllers, cluster.wake_kubelet(target)]
 
     def undone(self, target: Target) -> Probe:
-        return supervisor(target).enabled(API_SERVER, *CONTROLLERS)
+        member = [ETCD] if _may_stop_dead_etcd_early(target) else []
+        return supervisor(target).enabled(*member, API_SERVER, *CONTROLLERS)
 
 
 class StopEtcd(Step, id="StopEtcd"):
@@ -88,8 +109,8 @@ class StopEtcd(Step, id="StopEtcd"):
 
     First, with every API server down, the last revision is read: the restored one must be above it. Then each etcd
     container must be gone, and its ports closed. A kubelet that has just booted may start an API server late, so the
-    other pods are kept stopped too. Undo: start the members one shortly after the other, as in `StartEtcd`; the API
-    servers wait for them.
+    other pods are kept stopped too. A member that does not answer gets a short grace period. Undo: start the members
+    one shortly after the other, as in `StartEtcd`; the API servers wait for them.
     """
 
     short_title = "Stop etcd"

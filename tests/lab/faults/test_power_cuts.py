@@ -20,6 +20,7 @@ import runbook
 from runbook.base.files import replace_file
 from runbook.base.shell import load
 from runbook.control_plane.supervisors.kubeadm.scripts import MAKE_WAY
+from runbook.control_plane.supervisors.static_pods import scripts as pods
 from runbook.control_plane.supervisors.static_pods.blank_host import ISSUE_FILES, UNISSUE
 from runbook.control_plane.supervisors.systemd import scripts as systemd
 from runbook.hosts.programs.repair_files import UNRENEW_SCRIPT
@@ -261,6 +262,24 @@ def manifests(h):
     h.has("pod", h.manifests / "etcd.yaml", h.manifests / ".etcd.yaml.removed")
 
 
+def dead_control_plane(h):
+    """A manifest that came back after the stop would start its pod while the data moves."""
+    saved, names = h.run / "manifests", ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+    files = [f"{name}.yaml" for name in ("etcd", *names)]
+    parts = (":", pods.PARK, pods.AWAIT_STOPPED, pods.END_PODS, pods.REMOVE_EXITED)  # no logs of this machine are kept
+    notes = [h.run / name for name in ("kubelet-refuses", "no-etcd")]
+    boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+    notes += [h.run / f"{name}.stopping.{boot}" for name in ("etcd", *names)]  # they count only until a reboot
+    h.install(crictl="#!/bin/sh\n")
+    h.prepare("\n".join(f"echo pod > etc/manifests/{file}" for file in files))
+    h.step(pods.SAVE, h.manifests, saved, *files)
+    words = (*parts, h.manifests, saved, "5", "--and-dead-etcd", *names)
+    h.step(pods.STOP, *words, first=(h.run / "no-etcd").touch, scratch=notes)
+    assert list(h.manifests.iterdir()) == []
+    h.step(pods.START, h.manifests, saved, "r", "", "", "etcd", *names, scratch=notes)
+    h.has("pod", *(h.manifests / file for file in files))
+
+
 def edits(h):
     file, copy, edited, kept = h.manifests / "etcd.yaml", h.run / "edit.old", h.run / "edit.new", h.run / "first"
 
@@ -403,6 +422,7 @@ STORIES = (
     units,
     data_of_a_replaced_member,
     manifests,
+    dead_control_plane,
     edits,
     certificates,
     renewal_and_reissue,

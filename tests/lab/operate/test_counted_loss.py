@@ -22,6 +22,14 @@ def api_servers_are_stopped(line: Line) -> bool:
     return (line.get("step"), line.get("to")) == ("StopApiServers", "DONE")
 
 
+def stop_begins(line: Line) -> bool:
+    return (line.get("step"), line.get("to")) == ("StopApiServers", "ACTING")
+
+
+def etcd_is_stopped(line: Line) -> bool:
+    return line.get("step") == "StopEtcd" and line.get("to") in ("DONE", "SKIPPED")
+
+
 def keep_down(lab: Lab) -> None:
     kill_etcd(lab, "m1", f"mv {KEY} /root; systemctl start kubelet")
 
@@ -43,12 +51,12 @@ def test_a_write_in_the_last_moment_halts_the_run_and_the_next_run_has_it(
         responder.etcdctl("m1", "--command-timeout=60s", "put", PRECIOUS, "{}")
         keep_down(lab)
 
-    halted = responder.during(run, api_servers_are_stopped, comes_and_goes, code=4)
+    halted = responder.during(run, stop_begins, comes_and_goes, code=4)
     assert "secrets/default/precious" in halted.stderr
     again = json.loads(responder.runbook("resume", "--output=json", code=4).stdout.splitlines()[-1])
     assert again["reference"] == "newer-writes"
     responder.runbook(*again["next"][0].split()[1:])
-    responder.during(run, lambda line: (line.get("step"), line.get("to")) == ("StopEtcd", "DONE"), repair_key)
+    responder.during(run, etcd_is_stopped, repair_key)
     assert responder.get("m1", PRECIOUS) == "{}"
     assert [responder.status()["lost"][key] for key in ("created", "changed", "at_least")] == [0, 0, False]
 

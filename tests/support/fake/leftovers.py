@@ -14,7 +14,7 @@ KEPT = frozenset(
     {
         *("commands", "epoch", "journal.jsonl", "manifests", "node", "plan.yaml", "plan.yaml.proven"),
         *("api-answered", "api-unready", "etcd-answered", "kubelet-refuses", "kubelet-restarted", "kubelet-woken"),
-        "no-etcd",
+        *("etcd-silent", "no-etcd"),
     }
 )
 """The files in the run's directory that a rollback leaves until ``finish``: those that another machine needs to take

@@ -130,6 +130,17 @@ class FakeHost(Files):
         self.known, self.refuses = set(), True
         self.reconcile()
 
+    def _start_late(self) -> None:
+        """The crash loop ends, with the last containers that the old kubelet starts."""
+        if self.name not in self.world.recovering:
+            return
+        self.world.recovering.remove(self.name)
+        self.world.broken.remove(self.name)
+        self.containers |= self.known
+        self.version += 1
+        if "etcd" in self.known:
+            self.world.etcd_starts(self)
+
     def stop_unwanted(self) -> None:
         """Stop what has no manifest any more."""
         if self.refuses:
@@ -346,6 +357,8 @@ class FakeHost(Files):
 
     def _pace(self, args: list[str], out: list[str], err: list[str]) -> Step:
         yield
+        note_silence = ["rm", "-f"] if self.world.answers(self) else ["touch"]
+        yield from self.program([*note_silence, "--", f"{args[1]}/etcd-silent"], out, err)
         run_dir = args[0]
         if not run_dir:
             return 0
@@ -539,6 +552,7 @@ class FakeHost(Files):
         yield
         self.kubelet_restarts += argv[1] == "restart"
         if argv[1] in ("restart", "try-restart"):
+            self._start_late()
             self.restart_kubelet()
         if "--quiet" not in argv:
             out.append("active\n")

@@ -16,11 +16,13 @@ from runbook.engine.lifecycle import StepRun
 from runbook.engine.runs.custom_steps import CustomStepRecord
 from runbook.hosts.programs import file_edits
 from runbook.operate.consent import revival
+from runbook.plan.services import API_AND_CONTROLLERS
 from runbook.plan.states import ProbeVerdict
-from runbook.plan.step import Result
+from runbook.plan.step import EMPTY_PROBE, Result
 from runbook.restore import scripts
-from runbook.restore.actions import data
-from runbook.restore.steps.outage import StartEtcd, SwapData
+from runbook.restore.actions import cluster, data
+from runbook.restore.steps import outage
+from runbook.restore.steps.outage import StartEtcd, StopApiServers, SwapData
 from tests.support.fake.hosts import FakeHosts
 from tests.support.step_scripts import HOMES, all_scripts
 
@@ -125,7 +127,22 @@ def containers_only() -> None:
 
 def no_new_kubelet() -> None:
     """The runtime stops the pods under a kubelet that still knows them."""
-    _cut("END_PODS", "systemctl try-restart", lines=1)
+    _cut("STOP", "systemctl try-restart", lines=1)
+
+
+def dead_etcd_stays_dead() -> None:
+    """A member that was found dead counts as stopped, and neither a probe nor the swap looks at it again."""
+    SwapData.do = lambda self, target: [data.swap(target)]  # type: ignore[method-assign]
+    outage._probe_etcd_stopped = lambda target: EMPTY_PROBE
+
+
+def dead_etcd_stays_parked() -> None:
+    """Only the undo of `StopEtcd` puts etcd's manifest back."""
+    StopApiServers.do = lambda self, target: [  # type: ignore[method-assign]
+        cluster.record_api_readiness(target),
+        *StaticPods(target).stop_with_dead_etcd(*API_AND_CONTROLLERS),
+    ]
+    outage._may_stop_dead_etcd_early = lambda target: False
 
 
 def no_guard_at_the_start() -> None:

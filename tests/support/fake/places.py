@@ -27,6 +27,7 @@ OWN_WAL = replace(USUAL, wal=True)
 UNDO = replace(OWN_WAL, what="undo")
 EARLY_UNDO = replace(UNDO, after="RestoreAside")
 """Nothing was stopped, so the rollback also removes the run's directories."""
+DEAD = replace(USUAL, broken=True)
 _OTHERS = (replace(USUAL, moves=PLAIN), replace(OWN_WAL, moves=MOUNTED), replace(USUAL, apis=2))
 _SINGLE = tuple(replace(one, nodes=1) for one in _OTHERS)
 LAYOUTS = {
@@ -42,12 +43,16 @@ LAYOUTS = {
     "edits": (replace(USUAL, edits=True), replace(USUAL, edits=True, nodes=1), replace(USUAL, edits=True, apis=2)),
     "edits-rollback": tuple(replace(USUAL, edits=True, what="backward", nodes=nodes) for nodes in (3, 1)),
     "edits-return": (replace(USUAL, edits=True, what="restored"),),
-    "crash-loop": (replace(USUAL, broken=True),),
+    "crash-loop": (DEAD,),
+    "crash-loop-apart": (replace(DEAD, apis=2),),
+    "crash-loop-undo": tuple(replace(DEAD, what="undo", after=step) for step in ("StopApiServers", "SwapData")),
+    "late-start": (replace(DEAD, recovers=True), replace(DEAD, recovers=True, nodes=1)),
     "etcd-put-back": (replace(USUAL, meddle="etcd.yaml"),),
     "api-put-back": (replace(USUAL, meddle="kube-apiserver.yaml"),),
 }
 """By story, the layouts among which the seed chooses."""
-OUTAGE = ("StopApiServers", "StopEtcd", "SwapData", "StartEtcd", "StartApiServers")
+STOPS = ("StopApiServers", "StopEtcd")
+OUTAGE = (*STOPS, "SwapData", "StartEtcd", "StartApiServers")
 
 EDITING = ("StageEdits", "WriteEdits")
 
@@ -130,7 +135,8 @@ class _Census(FaultInjector):
         return place
 
     def _kinds(self, step: str, host: FakeHost | None) -> Iterable[str]:
-        if self.layout.meddle or self.layout.broken:  # these stories differ from a restore only in the outage
+        has_own_stop = self.layout.broken and not self.layout.apis and step in STOPS
+        if (self.layout.meddle or self.layout.broken) and not has_own_stop:  # only their outage differs from a restore
             return ("engine",) if step in OUTAGE else ()
         if host is None:
             return "engine", "laptop"

@@ -59,6 +59,8 @@ class Case:
     meddle: str = ""
     broken: bool = False
     what: str = "forward"
+    recovers: bool = False
+    """A majority of a ``broken`` cluster starts and serves, after the run has found it dead."""
     moves: str = ""
     """The data directory, for ``strategy: new-directory``."""
     apis: int = 0
@@ -92,6 +94,7 @@ class Case:
             self.wal,
             self.pace,
             self.broken,
+            self.recovers,
             self.what,
             self.moves,
             self.apis,
@@ -110,6 +113,8 @@ class Case:
             restore = replace(restore, steps=custom_steps.STEPS)
         edits = protection.choose(protection.BEFORE, protection.SINCE).packed if self.edits else None
         simulation = Simulation(restore, broken=self.broken, edits=edits)
+        if self.recovers:
+            simulation.world.recovering = {node.name for node in restore.members[: self.nodes // 2 + 1]}
         if self.what == "undo":
             simulation.until(self.after)
             return simulation

@@ -45,6 +45,8 @@ class World:
         self.finishing = False
         self.broken: set[str] = set()
         """Hosts on which etcd and the API server crash, again and again, on the old data."""
+        self.recovering: set[str] = set()
+        """Those of them on which both start after all, just before the kubelet is restarted."""
         self.absent: set[str] = set()
         """Nodes that the run goes on without: a minority, so other data there does no harm."""
         self.edited: dict[tuple[str, str], str] = {}

@@ -3,7 +3,7 @@
 import multiprocessing
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import pytest
 
@@ -107,6 +107,7 @@ def test_a_fault_that_a_sweep_has_found_stays_mended(layout: Case, part: Part) -
 
 Mutation = Callable[[], None]
 CANCELLED_ROLLBACK = Part("rollback", "SwapData", "power", "restored", "MOVE_DIRECTORY")
+DEAD_STOP = Part("crash-loop", "StopApiServers", "engine", "forward")
 NOTICED: dict[Mutation, tuple[Part, str]] = {
     mutations.no_settling: (Part("restore", "RestoreAside", "engine", "forward"), "another command still runs"),
     mutations.no_marker: (Part("restore", "RestoreAside", "power", "forward", "RESTORE"), StartEtcd.short_title),
@@ -115,8 +116,10 @@ NOTICED: dict[Mutation, tuple[Part, str]] = {
     mutations.undo_unproven: (Part("undo", "SwapData", "silent", "backward"), ", not old m"),
     mutations.journal_after_acting: (Part("restore", "StopEtcd", "engine", "backward"), "run-continued-elsewhere"),
     mutations.no_ready: (Part("api-put-back", "SwapData", "engine", "forward"), "data moved under a running"),
-    mutations.containers_only: (Part("crash-loop", "StopEtcd", "engine", "forward"), "data moved under a wanted"),
-    mutations.no_new_kubelet: (Part("crash-loop", "StopEtcd", "engine", "forward"), "data moved under a wanted"),
+    mutations.containers_only: (Part("crash-loop-apart", "StopEtcd", "engine", "forward"), "moved under a wanted"),
+    mutations.no_new_kubelet: (DEAD_STOP, "data moved under a wanted"),
+    mutations.dead_etcd_stays_dead: (replace(DEAD_STOP, story="late-start"), "under a running ['etcd']"),
+    mutations.dead_etcd_stays_parked: (replace(DEAD_STOP, then="backward"), "etcd.yaml is still there"),
     mutations.no_guard_at_the_start: (Part("api-put-back", "StartEtcd", "engine", "forward"), "under the API server"),
     mutations.no_syncs: (Part("restore", "SwapData", "blackout", "forward"), "torn"),
     mutations.local_success_forgotten: (Part("own-steps", "OwnStep-1", "engine", "forward"), "ran 2 times"),

@@ -59,7 +59,7 @@ class Host:
         return subprocess.run(argv, env=env, capture_output=True, text=True, timeout=20, check=False)
 
     def leader_last(self, *, note: bool = True) -> subprocess.CompletedProcess[str]:
-        return self.run(scripts.LEADER_LAST, str(self.dir) if note else "", "2379", "2380", "1")
+        return self.run(scripts.LEADER_LAST, str(self.dir) if note else "", str(self.dir), "2379", "2380", "1")
 
     def last_revision(self) -> subprocess.CompletedProcess[str]:
         return self.run(scripts.LAST_REVISION, str(self.dir), "2379")
@@ -140,6 +140,14 @@ def test_a_member_that_serves_is_recorded_for_the_rollback(host: Host, says: str
     assert not host.noted
     assert host.leader_last().returncode == 0
     assert host.noted is noted
+
+
+def test_a_member_is_noted_as_silent_until_it_answers(host: Host) -> None:
+    host.leader_last()
+    assert (host.dir / "etcd-silent").exists()
+    host.says(ALONE)
+    host.leader_last()
+    assert not (host.dir / "etcd-silent").exists()
 
 
 LISTENS, CLOSED, UNKNOWN = "echo LISTEN", ":", "exit 1"

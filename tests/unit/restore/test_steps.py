@@ -322,9 +322,10 @@ def test_a_rollback_waits_for_the_services_that_served_before() -> None:
     for target in targets(StopApiServers(), rich()):
         note, _ = (a.unmasked_argv() for a in StopApiServers().do(target) if isinstance(a, Command))
         undo_ = StopApiServers().undo(target)
-        first, start, last, others, kubelet = (a.unmasked_argv() for a in undo_ if isinstance(a, Command))
+        member, first, start, last, others, kubelet = (a.unmasked_argv() for a in undo_ if isinstance(a, Command))
         wanted = (scripts.AWAIT, pod_scripts.START, scripts.AWAIT, pod_scripts.START)
         assert (first[2], start[2], last[2], others[2]) == wanted
+        assert member[-1] == "etcd", "the step may have parked a dead member"
         assert (start[-1], others[-2:]) == ("kube-apiserver", CONTROLLERS)
         assert note[4] == last[4] == f"{target.run_dir}/api-answered"
         assert first[4] == f"{target.run_dir}/etcd-answered"

@@ -117,10 +117,15 @@ class StaticPods(DataMovingSupervisor):
         """
         return self.stop_into(self._directories, services)
 
-    def stop_into(self, directories: tuple[str, str], services: Sequence[str]) -> Sequence[Command]:
+    def stop_with_dead_etcd(self, *services: str) -> Sequence[Command]:
+        """Stop the services. If the member is dead, park its manifest too, so that one new kubelet forgets all."""
+        return self.stop_into(self._directories, services, "--and-dead-etcd")
+
+    def stop_into(self, directories: tuple[str, str], services: Sequence[str], *options: str) -> Sequence[Command]:
         """Return the commands that stop the services as :meth:`stop` does, with the given directories.
 
         ``directories`` are the kubelet's directory of manifests, and the run's directory that has their copies.
+        ``options`` are those of ``stop.sh``.
         """
         services = self._on_this_host(services)
         if not services:
@@ -130,7 +135,7 @@ class StaticPods(DataMovingSupervisor):
         sockets = {**PORTS, "kube-apiserver": api.socket if api.bind_address else api.secure_port}
         words = [f"{name}/{sockets[name]}" if name in sockets else name for name in services]
         parts = (scripts.KEEP_LOGS, scripts.PARK, scripts.AWAIT_STOPPED, scripts.END_PODS, scripts.REMOVE_EXITED)
-        arguments = (*parts, *directories, str(int(limit)), *words)
+        arguments = (*parts, *directories, str(int(limit)), *options, *words)
         stopped = "etcd" if "etcd" in services else "the pods"  # the others are only kept from restarting
         # A runtime that hangs must leave the script the time to say so: it gives up after about 15 calls of crictl.
         timeout = 2 * limit + 60 * len(services) + 15 * crictl_timeout(self.target.plan)

@@ -314,6 +314,60 @@ def test_etcd_gets_its_whole_grace_although_its_ports_are_closed(runtime: Runtim
     assert runtime.waited >= 9, "5 s for the kubelet to begin, 5 s for it to end the sandbox"
 
 
+@pytest.mark.parametrize("notes", [(), ("kubelet-refuses",)], ids=["the kubelet stops pods", "it refuses"])
+def test_a_member_that_hangs_gets_a_short_grace(runtime: Runtime, notes: tuple[str, ...]) -> None:
+    parkable(runtime, "etcd")
+    runtime.has(pod("etcd"), container("etcd"), ports=(2379,))
+    runtime.obeys()
+    runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
+    for name in ("etcd-silent", *notes):
+        (runtime.place / name).touch()
+    assert runtime.stop().returncode == 0
+    assert runtime.asked("stop") == ["stop --timeout 3 0a1b"]
+    assert runtime.waited < 1
+
+
+@pytest.fixture
+def dead(runtime: Runtime) -> Runtime:
+    """A host on which etcd and the API server are between two crashes."""
+    for name in ("etcd", "kube-apiserver"):
+        parkable(runtime, name)
+    runtime.has(pod("etcd") + pod("kube-apiserver"))
+    runtime.obeys()
+    (runtime.place / "no-etcd").touch()
+    return runtime
+
+
+def test_a_dead_member_is_stopped_together_with_the_api_server(dead: Runtime) -> None:
+    assert dead.stop("--and-dead-etcd", API).returncode == 0
+    assert dead.asked("try-restart") == [NEW_KUBELET]
+    assert dead.asked("stopp") == ["stopp box-kube-apiserver box-etcd"]
+    assert not list(dead.place.glob("*.stopping.*"))
+    assert dead.waited < 1
+
+
+SIGNS_OF_LIFE: dict[str, Callable[[Runtime], None]] = {
+    "it listens": lambda r: (r.place / "no-etcd").unlink(),
+    "it answered during the preparation": lambda r: (r.place / "living.json").touch(),
+    "its container runs": lambda r: r.has(pod("etcd") + pod("kube-apiserver"), container("etcd")),
+}
+
+
+@pytest.mark.parametrize("sign", SIGNS_OF_LIFE)
+def test_a_member_with_a_sign_of_life_keeps_its_manifest(dead: Runtime, sign: str) -> None:
+    SIGNS_OF_LIFE[sign](dead)
+    assert dead.stop("--and-dead-etcd", API).returncode == 0
+    assert (dead.place / "manifests/etcd.yaml").exists()
+    assert dead.asked("stopp") == ["stopp box-kube-apiserver"]
+
+
+def test_a_dead_member_that_starts_at_the_last_moment_is_left_running(dead: Runtime) -> None:
+    dead.when("on-try-restart", f'printf "{container("etcd")}" >> "$AT/ps"')
+    assert dead.stop("--and-dead-etcd", API).returncode == 0
+    assert not dead.asked("stop")
+    assert list(dead.place.glob("etcd.stopping.*")), "so it does not count as stopped"
+
+
 @pytest.mark.parametrize("why", ["power cut", "stopped", "refused before"])
 def test_a_kubelet_that_will_not_stop_pods_is_not_waited_for(runtime: Runtime, why: str) -> None:
     parkable(runtime, "etcd")

@@ -11,6 +11,8 @@
 #   ``--shutdown-delay-duration`` it keeps the port open first; the script waits for that, up to the time limit. etcd
 #   has no port here, so it always gets SIGTERM and its whole grace period. An API server that was not ready
 #   (``api-unready``) has no clients to hand over, so it is ended at once too.
+# - A member that hangs (``etcd-silent``) would use all of its grace period, so it gets 3 s. etcd syncs each write before
+#   it acknowledges it, so SIGKILL loses none.
 # - A kubelet that started while its API server was down refuses to delete pods ("skipping delete because sources aren't
 #   ready yet"). Others act within 4 s, so it has 5 s to close a port, and 5 s after a container's end for the sandbox.
 #   There is no wait for a stopped kubelet, or for one that has started none of the API server's pods since a reboot.
@@ -82,6 +84,11 @@ while :; do
       grace=30
       wait=$hold
       case $word in
+        etcd)
+          if [ -e "$place/etcd-silent" ]; then
+            grace=3
+            wait=0
+          fi ;;
         */*)
           open=$ports
           if [ "$name" = kube-apiserver ] && [ -e "$place/api-unready" ]; then open=; fi

@@ -1,19 +1,13 @@
-# Restarts the kubelet, and ends the given static pods through the container runtime.
+# Ends the given static pods through the container runtime, after the kubelet was restarted without their manifests.
 #
 # Arguments: run's directory, time limit in seconds, components whose manifests are gone.
-#
-# A kubelet knows static pods only from its directory, and keeps them only in memory (pkg/kubelet/config/file.go). It
-# never runs a mirror pod, or a pod that it merely finds in the runtime (HandlePodAdditions, syncLoopIteration). So a new
-# kubelet cannot start these pods. ``try-restart`` is one job of systemd: a running kubelet is never left stopped, and a
-# stopped one is not started. Other pods keep running.
 #
 # The runtime may still work on the old kubelet's last request. Only a container that exists can be started, so all
 # are removed, in whatever state, until a listing shows none. It answers when it has done the work, so the second
 # listing needs no pause.
 #
-# ``kubelet-refuses`` spares the next stop its wait: without an API server, the new kubelet deletes no pods.
-#
-# etcd always gets its grace period. With ``no-etcd``, the others get none: they serve nobody, and hold no lease.
+# etcd gets its grace period, or a short one if it hangs (``etcd-silent``). With ``no-etcd``, the others get none: they
+# serve nobody, and hold no lease.
 #
 # Each crictl takes a busy host a while, so a component is asked for only if a listing has its name anywhere, or fails.
 # It gives up at the first ID that fails, so each is then tried alone.
@@ -24,9 +18,6 @@ place=$1
 limit=$2
 shift 2
 echo "the kubelet did not stop these, so the container runtime does:" "$@" >&2
-systemctl try-restart kubelet
-rm -f -- "$place/etcd-unseen" "$place/kubelet-refuses"
-touch -- "$place/kubelet-refuses" || :
 begun=$(cut -d. -f1 /proc/uptime)
 late=0
 is_first=yes
@@ -54,6 +45,7 @@ while :; do
     if [ -e "$place/no-etcd" ]; then grace=0; fi
     if [ "$name" = kube-apiserver ] && [ -e "$place/api-unready" ]; then grace=0; fi
     if [ "$name" = etcd ]; then grace=30; fi
+    if [ "$name" = etcd ] && [ -e "$place/etcd-silent" ]; then grace=3; fi
     if [ -n "$containers" ]; then
       to_remove="$to_remove $containers"
       if [ "$grace" = 0 ]; then

@@ -3,12 +3,14 @@
 # Arguments: saved copies, generation directory, run, seconds until SIGKILL, time limit, units. ``UNIT.was`` in the
 # generation's directory has the state in which this generation first found the unit. ``.UNIT.dependents`` among the
 # saved copies lists the running units that systemd stops together with the unit. ``end_units.sh`` follows.
+# A member that hangs (``etcd-silent``) would use all of its grace period, so it gets a short one.
 : from fact.sh fact
 : from units.sh "${hold-}" "${unit-}" "${units-}" changed is_down look_at put unchanged
 : for end_units.sh "${grace-}" "${limit-}"
 
 saved=$1 marks=$2 run=$3 grace=$4 limit=$5
 shift 5
+if [ -e "${saved%/*}/etcd-silent" ] && [ "$grace" -gt 3 ]; then grace=3; fi
 # Prints the running units that depend on this one, directly or through others. The plan's own units are left out.
 running_dependents() (
   seen=" $1 "
