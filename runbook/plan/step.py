@@ -398,6 +398,10 @@ class Target:
     plan: Plan
     inputs: RunInputs
     host: Node | Worker
+    questions_by_fact: dict[object, tuple[Command, ...]] = field(
+        default_factory=dict, init=False, repr=False, compare=False
+    )
+    """What a preview shows for each fact of this host. Many checks need the same fact, so that is built only once."""
 
     @property
     def name(self) -> str:

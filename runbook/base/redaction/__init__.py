@@ -9,6 +9,7 @@ are needed for troubleshooting.
 import re
 from collections import Counter
 from dataclasses import dataclass
+from functools import lru_cache
 
 from runbook.base.redaction.blocks import mask_by_line, replace_binary_lines
 from runbook.base.redaction.forms import MASK, NAMED, is_harmless, mask_by_form, mask_inner_key_lines
@@ -25,10 +26,19 @@ A test reads every text in the source: one that would be masked must be reworded
 """
 _SHIELDS = {chr(0xE000 + number): phrase for number, phrase in enumerate(NEVER_MASKED)}
 _FORGED = re.compile(f"[{''.join(_SHIELDS)}]")
+_MAX_SHORT_TEXT = 500
 
 
 def redact(text: str) -> str:
     """Mask private keys, tokens and passwords, as far as their form or name identifies them."""
+    if len(text) <= _MAX_SHORT_TEXT:
+        return _redact_short_text(text)
+    return _mask(text, Counter())
+
+
+@lru_cache(maxsize=4096)
+def _redact_short_text(text: str) -> str:
+    """Remember the result, because a journal and a debug log repeat the same names and sentences."""
     return _mask(text, Counter())
 
 

@@ -99,8 +99,10 @@ class Surveyed(Check):
         """Return the collectors' questions, and the check's own."""
         commands: list[Command] = []
         for fact in self.collectors_on(target):
-            first_questions = next(fact.collect(Visit(target)))
-            commands += [*first_questions.values(), *fact.may_ask(target)]
+            if fact not in target.questions_by_fact:
+                first_questions = next(fact.collect(Visit(target)))
+                target.questions_by_fact[fact] = (*first_questions.values(), *fact.may_ask(target))
+            commands += target.questions_by_fact[fact]
         commands += [*self.host_commands(target), *self.possible_follow_ups(target)]
         return tuple(dict.fromkeys(commands))
 

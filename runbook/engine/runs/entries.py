@@ -186,12 +186,19 @@ def entries_of[EntryType: Entry](lines: Iterable[Line], kind: type[EntryType]) -
 
 
 def _parse_entry[EntryType: Entry](kind: type[EntryType], line: Line) -> EntryType:
-    entry = kind({})
-    for name, default in vars(entry).items():
-        value = line.get(_KEY_OF_FIELD.get(name, name))
-        if isinstance(default, StepState):  # the journal's schema has checked it
-            value = StepState(line[name])
-        if isinstance(value, type(default)):
-            setattr(entry, name, value)
-    entry.line = line
+    entry = kind(line)
+    for name, key, field_type in _FIELDS[kind]:
+        if field_type is StepState:  # the journal's schema has checked it
+            setattr(entry, name, StepState(line[key]))
+        elif key in line and isinstance(line[key], field_type):
+            setattr(entry, name, line[key])
     return entry
+
+
+def _list_fields(kind: type[Entry]) -> list[tuple[str, str, type]]:
+    """Return the name, the key and the type of each field that is read from a line."""
+    defaults = vars(kind({}))
+    return [(name, _KEY_OF_FIELD.get(name, name), type(defaults[name])) for name in defaults if name != "line"]
+
+
+_FIELDS = {kind: _list_fields(kind) for kind in ENTRY_CLASSES.values()} | {Entry: _list_fields(Entry)}

@@ -12,6 +12,7 @@ from runbook.engine.runs.entries import CheckResult, EngineStart, Entry, Revival
 from runbook.engine.runs.journal import Line
 from runbook.plan.custom_step import LOCAL
 from runbook.plan.edits import NO_EDITS, ChosenEdits
+from runbook.plan.events import Event
 from runbook.plan.finding import Finding
 from runbook.plan.generation import FIRST_GENERATION, OLD_DATA, Generation
 from runbook.plan.kept_files import KeptPath
@@ -200,7 +201,7 @@ class RunHistory:
         """The results that still count. A step or a single check that runs again replaces only its own."""
         earlier: dict[tuple[str, str], list[CheckResult]] = {}
         newest: dict[tuple[str, str], list[CheckResult]] = {}
-        for entry in map(entry_of, self.lines):
+        for entry in (entry_of(line) for line in self.lines if line["event"] not in (Event.BEGIN, Event.END)):
             if isinstance(entry, CheckResult):
                 newest.setdefault((entry.step, entry.check), []).append(entry)
             elif isinstance(entry, StepChange | EngineStart):

@@ -4,9 +4,11 @@ import hashlib
 import json
 from collections.abc import Callable
 from dataclasses import replace
+from functools import lru_cache
 from typing import Any
 
 from runbook import __version__
+from runbook.base.shell import Script
 from runbook.operate.outline import CheckOutline, HostOutline, RunOutline, StepOutline, outline_run
 from runbook.operate.view.preview.previewed_run import PreviewedRun
 from runbook.plan.check import CheckStep
@@ -152,12 +154,18 @@ def _plain_action(action: Action, plan: Plan) -> dict[str, Any]:
 
 def _plain_command(command: Command) -> dict[str, Any]:
     return {
-        "argv": [str(word) for word in command.argv],
+        "argv": [_plain_script(word) if isinstance(word, Script) else str(word) for word in command.argv],
         "timeout": command.timeout,
         "changes": command.changes,
         "bare": command.skips_wrapper,
         "optional": command.optional,
     }
+
+
+@lru_cache(maxsize=512)
+def _plain_script(text: str) -> tuple[str]:
+    """Return what stands for a script's text, which a run has hundreds of times. No plain word can equal it."""
+    return (hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest(),)
 
 
 def _plain_upload(upload: Upload, plan: Plan) -> dict[str, Any]:
