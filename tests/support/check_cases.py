@@ -86,7 +86,7 @@ class CheckCase:
 
 def read_case(path: Path) -> tuple[CheckCase, Plan]:
     """Read a case, and return it with its plan."""
-    case = CheckCase(**yaml.safe_load(path.read_text()))
+    case = CheckCase(**yaml.load(path.read_text(), yaml.CSafeLoader))
     plan = apply_changes(PLAN, case.plan)
     return case, replace(plan, steps=tuple(CustomStep(**keys) for keys in plan.steps))
 

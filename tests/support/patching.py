@@ -4,12 +4,25 @@ import functools
 import importlib
 import pkgutil
 import sys
+from dataclasses import dataclass
 from types import LazyImportType, ModuleType
 from typing import Any
 
 import pytest
 
 import runbook
+
+
+@dataclass(frozen=True)
+class _Search:
+    """The modules that may have a value, each with its name for it, when so many modules were loaded."""
+
+    value: object
+    module_count: int
+    users: list[tuple[ModuleType, str]]
+
+
+_LAST_SEARCHES: dict[str, _Search] = {}
 
 
 def everywhere(patch: pytest.MonkeyPatch, path: str, new: Any) -> None:
@@ -23,10 +36,23 @@ def everywhere(patch: pytest.MonkeyPatch, path: str, new: Any) -> None:
         patch.setattr(getattr(importlib.import_module(module), kind), name, new)
         return
     old = getattr(owner, name)
-    loaded = [module for called, module in sys.modules.items() if called.startswith("runbook.")]
-    for user, known in [(m, known) for m in loaded for known, value in list(vars(m).items()) if value is old]:
-        patch.setattr(user, known, new)
+    if old is new:
+        return
+    for user, alias in _find_users(path, old):
+        patch.setattr(user, alias, new)
     patch.setattr(owner, name, new)
+
+
+def _find_users(path: str, value: object) -> list[tuple[ModuleType, str]]:
+    """A search reads all names of the program, so it is repeated only for another value, or after an import."""
+    last = _LAST_SEARCHES.get(path)
+    if last is None or last.value is not value or last.module_count != len(sys.modules):
+        loaded = [module for name, module in sys.modules.items() if name.startswith("runbook.")]
+        aliases = {alias for user in loaded for alias, known in list(vars(user).items()) if known is value}
+        # A module that has another value under such a name may get this one back when a test ends.
+        users = [(user, alias) for alias in aliases for user in loaded if alias in vars(user)]
+        last = _LAST_SEARCHES[path] = _Search(value, len(sys.modules), users)
+    return [(user, alias) for user, alias in last.users if vars(user).get(alias) is value]
 
 
 @functools.cache

@@ -5,10 +5,12 @@ test on a lab is a long one unless it has the marker ``in_ci``. So is a test wit
 `make release-gate` chooses among the long tests that have the marker ``gate``, and `make soak` draws from the rest.
 """
 
+import contextlib
+import fcntl
 import os
 import re
 import sys
-from collections.abc import Generator, Mapping
+from collections.abc import Generator, Iterator, Mapping
 from pathlib import Path
 
 import pytest
@@ -128,7 +130,19 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 def pytest_make_collect_report(
     collector: pytest.Collector,
 ) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
-    return _without_skip((yield), collector.config)
+    with _alone_with_file(collector):
+        return _without_skip((yield), collector.config)
+
+
+@contextlib.contextmanager
+def _alone_with_file(collector: pytest.Collector) -> Iterator[None]:
+    """Let only one worker compile a file of tests. The others wait, and then read what it has compiled."""
+    if not (isinstance(collector, pytest.Module) and hasattr(collector.config, "workerinput")):
+        yield
+        return
+    with collector.path.open() as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield
 
 
 def is_excused(report) -> bool:

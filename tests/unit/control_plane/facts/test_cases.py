@@ -19,7 +19,7 @@ def fits(problem, wanted):
 
 @pytest.mark.parametrize("path", CASES, ids=lambda path: path.stem)
 def test_the_facts_of_each_case_give_the_expected_causes_and_verdict(path, tmp_path):
-    case = yaml.safe_load(path.read_text())
+    case = yaml.load(path.read_text(), yaml.CSafeLoader)
     (file := tmp_path / saved.FILE_NAME).write_text(saved.serialize(facts_of(case)))
     report = replay(saved.read(file), file)
     found = report.situation.analysis
