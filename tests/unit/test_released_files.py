@@ -431,6 +431,7 @@ def test_a_bundle_has_the_files_of_its_plan(release, laptop):
     laptop.runbook("snapshot", "verify", f"file://{store}/{item.sidecar.name}", "--identity-file", key)
 
 
+@pytest.mark.slow
 @each_run([*((release, "closed") for release in RELEASES), *OTHER_RUNS])
 def test_a_run_can_be_shown_wherever_it_stopped(release, name, laptop):
     lines = laptop.run(release, name).read_lines()
@@ -607,6 +608,7 @@ def test_the_stored_files_are_small_and_contain_no_local_path_or_pem_key(release
     assert [path for path in files if re.search(private, read_content(path))] == []
 
 
+@pytest.mark.slow
 def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path, monkeypatch):
     """The run is on the fake hosts, so its journal is rewritten here.
 

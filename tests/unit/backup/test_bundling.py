@@ -42,6 +42,7 @@ def read(*hosts, **others):
     return bundling.assemble(N, {host.name: host.ask(capture.bundle_question(N)) for host in hosts} | others)
 
 
+@pytest.mark.slow
 def test_a_host_as_kubeadm_made_it_gives_the_shared_files_and_four_manifests(host):
     host.put({"/etc/ssl/certs/a.pem": "x", "/var/lib/etcd/member/snap/db": "x", f"{MANIFESTS}/README": "text"})
     found = read(host)
@@ -113,6 +114,7 @@ def test_without_an_api_server_the_files_are_kept_and_another_host_can_help(host
     assert read(host, KubeadmHost(tmp_path, 2)).bundle.complete
 
 
+@pytest.mark.slow
 def test_a_file_that_is_left_out_of_the_bundle_gets_a_warning(host):
     left = {f"{API}.bak": host.at(API).read_text(), f"{TOP}/pki/large": "x" * 1_000_001, f"{TOP}/pki/a b": "x"}
     host.put(left | {f"{MANIFESTS}/a.yaml": pod("a", {"/data": "/srv/data"}), "/srv/data/state": "x"})
@@ -121,6 +123,7 @@ def test_a_file_that_is_left_out_of_the_bundle_gets_a_warning(host):
     assert not [path for path in (*left, "/srv/data") if path not in str(found.warnings)]
 
 
+@pytest.mark.slow
 def test_a_bundle_that_is_too_large_keeps_the_keys(host, monkeypatch):
     monkeypatch.setattr(capture, "MAX_TOTAL_BYTES", 200_000)
     host.api_server([f"--token-auth-file={TOP}/pki/tokens"])

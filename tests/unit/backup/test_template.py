@@ -15,6 +15,8 @@ from runbook.plan.file.writer import format_scalar
 from runbook.plan.plan import StoreLocation
 from tests.support.backup_plan import containers, cronjob, make_backup_plan, rules, units
 
+pytestmark = pytest.mark.slow
+
 ODD = [
     "two  words",
     "it's",

@@ -24,6 +24,7 @@ def responder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> FakeDriver:
     return FakeDriver(tmp_path, monkeypatch)
 
 
+@pytest.mark.slow
 def test_a_checked_preview_fits_on_a_page(responder: FakeDriver) -> None:
     assert lines(responder, USUAL, "preview", "--check") <= 50
 

@@ -73,6 +73,7 @@ def test_an_edit_that_etcd_refuses_is_named_and_the_restore_goes_on(simulation):
     assert VOLUME not in finding.saw
 
 
+@pytest.mark.slow
 def test_writes_that_time_out_do_not_keep_the_api_down():
     no_checks()
     pods = {f"pods/shop/pay-{number}": pod() for number in range(8 * MAX_WRITES)}
@@ -129,6 +130,7 @@ EARLIER_STATES = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("earlier", EARLIER_STATES)
 def test_edits_that_the_last_look_finds_are_staged_and_written(earlier, monkeypatch):
     no_checks()
@@ -141,6 +143,7 @@ def test_edits_that_the_last_look_finds_are_staged_and_written(earlier, monkeypa
     assert simulation.faults(restored=True) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("earlier", EARLIER_STATES)
 def test_an_edit_that_a_look_finds_during_the_outage_counts_as_unwritten(earlier, monkeypatch):
     no_checks()
@@ -214,6 +217,7 @@ def test_a_late_rollback_makes_the_edits(restored):
     assert [edit["name"] for edit in edit_tasks.document(replay(restored.lines)) if edit["written"]] == ["disk", "pay"]
 
 
+@pytest.mark.slow
 def test_the_edits_of_a_late_rollback_speak_of_no_snapshot_and_no_restore(restored):
     restored.session("backward")
     history = replay(restored.lines)

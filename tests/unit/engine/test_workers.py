@@ -32,6 +32,7 @@ def restarts(simulation):
     return [simulation.world.hosts[name].kubelet_restarts for name in ("w1", "w2")]
 
 
+@pytest.mark.slow
 def test_a_dead_worker_holds_up_neither_restore_nor_rollback_nor_finish(simulation):
     assert simulation.session("forward", silent=["w2"]) == "complete"
     assert restarts(simulation) == [1, 0]
@@ -42,12 +43,14 @@ def test_a_dead_worker_holds_up_neither_restore_nor_rollback_nor_finish(simulati
     assert replay(simulation.lines).closed
 
 
+@pytest.mark.slow
 def test_a_worker_that_died_before_the_rollback_is_work_by_hand(simulation):
     assert simulation.session("forward") == "complete"
     assert simulation.session("backward", silent=["w1"]) == "rolled-back"
     assert restarts(simulation) == [1, 2]
 
 
+@pytest.mark.slow
 def test_a_worker_that_is_back_is_restarted(simulation):
     simulation.session("forward", silent=["w2"])
     assert simulation.session("backward") == "rolled-back"
@@ -55,6 +58,7 @@ def test_a_worker_that_is_back_is_restarted(simulation):
     assert not workers.workers_needing_manual_restart(replay(simulation.lines))
 
 
+@pytest.mark.slow
 def test_a_worker_that_dies_during_the_run_counts_until_it_is_left_out(simulation):
     simulation.until("SwapData")
     for _ in range(2):

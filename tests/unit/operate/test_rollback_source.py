@@ -51,6 +51,7 @@ def list_keeping_hosts(simulation):
     return [verdict.host for verdict in verdicts if verdict.ground is KeepReason.NOT_BROUGHT_BACK]
 
 
+@pytest.mark.slow
 def test_a_wiped_node_is_left_out_and_all_figures_are_journalled(simulation):
     simulation.world.alone["m1"] = "/registry/namespaces/default"
     assert require_rollback(simulation) == "m2"
@@ -73,6 +74,7 @@ def test_the_only_good_copy_is_asked_about_and_finish_would_keep_it(simulation):
     assert list_keeping_hosts(simulation) == []
 
 
+@pytest.mark.slow
 def test_two_real_histories_need_a_choice_and_the_other_one_is_kept(simulation):
     simulation.world.alone["m1"] = CONFIG
     error = require_error(simulation)

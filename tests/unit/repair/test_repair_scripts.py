@@ -55,6 +55,7 @@ def test_data_that_is_set_aside_comes_back_whole_wherever_either_script_is_cut_o
     assert len(cuts) == 4, "each script was cut off, and also ran to its end"
 
 
+@pytest.mark.slow
 def test_a_renewal_keeps_names_usages_and_key_replaces_a_lost_key_and_its_undo_spares_a_new_key(tmp_path: Path) -> None:
     (of_etcd := tmp_path / "pki/etcd").mkdir(parents=True)
     ca, usages = Authority("etcd-ca"), [x509.ExtendedKeyUsageOID.SERVER_AUTH, x509.ExtendedKeyUsageOID.CLIENT_AUTH]

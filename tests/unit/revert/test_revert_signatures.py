@@ -21,6 +21,8 @@ from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.support.driver.in_process import invoke
 from tests.support.shipped_logs import History
 
+pytestmark = pytest.mark.slow
+
 OPEN_HISTORY = DeletionSources.open_history
 READ = "object-not-found"
 """The result once the snapshot has been read, because it lacks the namespace."""

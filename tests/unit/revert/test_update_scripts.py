@@ -29,6 +29,7 @@ def write_parcel(directory, bodies):
     (directory / parcel.FILE).write_bytes(packer.finish())
 
 
+@pytest.mark.slow
 def test_a_large_revert_is_looked_at_in_pages(tmp_path):
     bodies = [make_object("ConfigMap", f"large-{number}", data={"text": "x" * 900_000}) for number in range(14)]
     write_parcel(tmp_path, bodies)

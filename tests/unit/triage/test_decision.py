@@ -524,6 +524,7 @@ def test_a_lost_key_of_kubeadm_is_made_anew_first(states: str) -> None:
     assert Cure.RENEW not in [way.id for way in decide(wrong) if way.open]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "snapshot",
     [

@@ -171,6 +171,7 @@ def test_the_hosts_win_over_stale_paths(team):
     assert "/gone.conf" in written.read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("does_etcd_run", [pytest.param(True, id="etcd runs"), pytest.param(False, id="etcd is down")])
 def test_the_teams_credentials_are_kept_on_the_hosts_where_they_work(team, does_etcd_run):
     team.write(paths={"kubeconfig": OWN.kubeconfig, "etcdCert": OWN.etcd_cert, "etcdKey": OWN.etcd_key})
@@ -402,6 +403,7 @@ def test_an_undelete_requires_the_signature_of_the_teams_plan(team):
     assert load(Path(way.plan), repairs=True).signed_by == (SIGNER,)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["member://m1", "file:///srv/etcd.db", "s3://others/prod?latest"])
 def test_a_restore_from_elsewhere_records_its_fork_in_the_teams_store(team, source):
     access = {"endpoint": "http://127.0.0.1:9", "region": "eu-1", "addressing": "host"}

@@ -27,6 +27,7 @@ def test_a_plan_shows_that_triage_chose_its_source(tmp_path: Path, monkeypatch: 
     assert load(Path(way.plan)).was_compared_with_disks
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("states", "starts", "prepared"),
     [("wiped wiped waits", False, False), ("wiped wiped stopped", True, False), ("up up stopped", True, True)],

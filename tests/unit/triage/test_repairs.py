@@ -99,6 +99,7 @@ def test_every_plan_is_valid_and_talks_to_a_sound_member() -> None:
     assert len(written) > 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("broken", ["wiped", "diverged", "unstarted"])
 def test_etcd_allows_each_written_replacement_whatever_another_member_does(broken) -> None:
     refused, written = [], 0

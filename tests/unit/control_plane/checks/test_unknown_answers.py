@@ -61,6 +61,7 @@ def test_a_failure_is_named_and_needs_no_longer_timeout():
     assert "timeouts" not in finding.do
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "slow",
     [pytest.param((), id="all hosts have finished"), pytest.param(("m1", "m2"), id="only one host has finished")],
@@ -97,6 +98,7 @@ def test_old_data_that_cannot_be_read_only_warns():
     assert warned_hosts == ["m1", "m2", "m3"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "inputs",
     [
@@ -138,6 +140,7 @@ def fail_everywhere(question, failure):
     return lambda _, command, result: failure if question in command_names(command) else result
 
 
+@pytest.mark.slow
 def test_an_unrecognised_result_blocks_until_its_guards_are_ignored():
     change = fail_everywhere(MEMBER_LIST, UNRECOGNISED)
     references = {finding.reference for finding in list_blocking(findings(change))}
@@ -183,6 +186,7 @@ def test_no_guard_refuses_a_dead_cluster(failure):
     assert not [finding for finding in findings(fail_clients) if finding.has_mark(UNKNOWN_ANSWER)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("code", [pytest.param(1, id="a usual exit code"), pytest.param(42, id="an unknown exit code")])
 def test_an_unrecognised_result_of_the_search_for_jobs_is_reported_once_and_can_be_ignored(code):
     (finding,) = list_blocking(

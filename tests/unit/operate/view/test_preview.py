@@ -231,6 +231,7 @@ def test_what_is_never_restored_covered_and_left_to_people() -> None:
     assert any("argocd" in todo["command"] for todo in by_hand)
 
 
+@pytest.mark.slow
 def test_the_plans_own_checks_are_marked_as_its_shell_text() -> None:
     text = render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
     own = text[text.index("THE PLAN'S OWN CHECKS") : text.index("\nSCRIPTS")]
@@ -287,6 +288,7 @@ def test_the_run_and_its_holder_are_placeholders_in_a_real_run_too() -> None:
     )
 
 
+@pytest.mark.slow
 def test_the_last_line_is_the_digest_and_the_same_everywhere() -> None:
     text = render(with_digest(rich_plan(), RUN_INPUTS, PROCEDURE))
     last = text.split("\n")[-1]

@@ -72,6 +72,7 @@ def test_the_result_and_the_loss_of_each_kind_of_run(
     assert runs[run]["lost"].what == lost
 
 
+@pytest.mark.slow
 def test_a_rollback_loses_what_was_written_between_the_outages(runs: dict[str, dict[str, Any]]) -> None:
     first, second = runs["rolled-back"]["outages"]
     lost = runs["rolled-back"]["lost"].document()

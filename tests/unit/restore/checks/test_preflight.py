@@ -120,6 +120,7 @@ def refusing(name: str, on: str) -> Change:
 ALL_REFUSED = [refusing(name, on="") for name in ("m1", "m2", "m3")]
 
 
+@pytest.mark.slow
 def test_refused_peer_ports_of_a_dead_cluster_and_the_port_of_a_silent_host_do_not_block() -> None:
     with_etcd_down = peer_ports(no_etcd(), *ALL_REFUSED)
     assert not_ok(with_etcd_down) == []
@@ -172,6 +173,7 @@ def test_a_plan_may_name_a_certificate_of_a_client() -> None:
         )
 
 
+@pytest.mark.slow
 def test_a_client_certificate_without_its_key_blocks_the_run() -> None:
     paths = Paths(etcd_cert="/etc/kubernetes/pki/etcd/healthcheck-client.crt")
     plan = replace(PLAN, nodes=tuple(replace(node, paths=paths) for node in PLAN.nodes))
@@ -198,6 +200,7 @@ def test_a_dead_cluster_does_not_fail_the_checks_of_etcdctl_and_its_certificate(
         assert not {"StepCommands", "ClientCertificate"} & {finding.check for finding in reported_findings}, error
 
 
+@pytest.mark.slow
 def test_a_tls_error_is_not_mistaken_for_a_dead_cluster() -> None:
     tls_error = fixed_answer(
         "", 1, '{"error":"... tls: failed to verify certificate: x509: certificate signed by unknown authority\\""}'
@@ -214,6 +217,7 @@ def test_a_tls_error_is_not_mistaken_for_a_dead_cluster() -> None:
     assert "m1: tls: failed to verify certificate" in members[0].saw
 
 
+@pytest.mark.slow
 def test_an_etcd_that_began_anew_does_not_prove_the_bump() -> None:
     """If etcd's revision is below the snapshot's, the check cannot tell whether the revision bump is large enough.
 

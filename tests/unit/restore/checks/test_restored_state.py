@@ -12,6 +12,8 @@ from tests.support.healthy_cluster import certificate
 from tests.support.snapshot_content import POD, findings_of_check, plan_with_history
 from tests.support.snapshot_roots import with_roots
 
+pytestmark = pytest.mark.slow
+
 NOSPACE = {b"\x08\x07\x10\x01": b""}
 SMALL_QUOTA = {"etcd.yaml": {"replace": {"    - --name=": "    - --quota-backend-bytes=100000\n    - --name="}}}
 

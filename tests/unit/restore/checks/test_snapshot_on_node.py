@@ -113,6 +113,7 @@ def test_a_snapshot_on_a_host_gets_the_same_findings_as_a_local_snapshot(
     assert alike(there, "/opt/etcd.db on m2", "/opt/etcd.db", str(path)) == alike(here, str(path))
 
 
+@pytest.mark.slow
 def test_the_snapshot_is_fetched_from_its_host_with_the_settings_of_the_plan() -> None:
     source = replace(THERE.snapshot, sha256="a" * 64)
     fetching = Fetching()
@@ -132,6 +133,7 @@ def test_the_revision_of_the_snapshot_is_known_even_if_its_host_has_no_etcdutl()
     ]
 
 
+@pytest.mark.slow
 def test_a_fetched_copy_whose_checksum_differs_from_the_file_on_the_host_blocks() -> None:
     reported_findings = findings(plan=THERE, fetching=Fetching(sha256="c" * 64))
     assert of(reported_findings) == [("SnapshotWhole", "m2", BLOCKS)]
@@ -224,6 +226,7 @@ def test_from_a_host_that_is_not_asked_nothing_is_fetched(
     assert told == [("", WARNS) for _ in absent]
 
 
+@pytest.mark.slow
 def test_the_snapshot_is_fetched_with_the_ssh_user_port_and_key_of_its_node(tmp_path: Path) -> None:
     ssh = replace(NODES[1].ssh, user="ops", port=2222, jump="bastion", identity_file=tmp_path / "key")
     plan: Plan = replace(THERE, nodes=(NODES[0], replace(NODES[1], ssh=ssh), NODES[2]))

@@ -88,6 +88,7 @@ def test_a_host_whose_api_server_runs_is_not_left_out(monkeypatch: pytest.Monkey
     assert objections(monkeypatch, absent=("m1",))["ApiServersListed"] == "blocks"
 
 
+@pytest.mark.slow
 def test_another_unit_that_listens_on_the_ports_of_etcd_blocks(monkeypatch: pytest.MonkeyPatch) -> None:
     assert objections(monkeypatch, holder="etcd-events.service") == {"Listeners": "blocks"}
 

@@ -204,6 +204,7 @@ def test_the_checks_record_what_a_later_run_needs():
     assert data[CLUSTER_UID] == snapshot_content.read_snapshot_content(PLAN, RUN_INPUTS).identity.uid
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("bump", [pytest.param(BILLION, id="with a bump"), pytest.param(0, id="without a bump")])
 def test_the_revision_that_a_run_sees_is_journalled(bump):
     finding = check_bump(with_bump(PLAN, bump))
@@ -223,6 +224,7 @@ def test_a_damaged_run_does_not_hide_the_others(tmp_path):
     assert compute_default_bump() == 2 * BILLION
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("snapshot_age", "billions"),
     [
@@ -250,6 +252,7 @@ def test_the_late_rollback_of_a_released_run_counts(tmp_path):
     assert [restore.revision for restore in list_earlier_restores("test", ())] == [2_000_000_157]
 
 
+@pytest.mark.slow
 def test_a_number_in_the_plan_is_refused_with_one_that_is_obeyed():
     record_run()
     too_small = check_bump_without_etcd(BILLION)
@@ -308,12 +311,14 @@ def test_data_that_is_ahead_of_the_clock_is_still_raised():
     assert draft_bump(revision=50, other_revisions=(ahead,)) > ahead
 
 
+@pytest.mark.slow
 def test_a_bump_that_overtakes_the_clock_is_warned_of():
     finding = check_bump_without_etcd(2 * unreachable_revision(time.time()))
     assert finding.severity is Severity.WARNS
     assert check_bump_without_etcd(int(finding.do.split()[-1])).severity is Severity.OK
 
 
+@pytest.mark.slow
 def test_the_clock_proves_nothing_about_a_cluster_that_is_ahead_of_it():
     now = unreachable_revision(time.time())
     ahead = replace(PLAN, newer_copies=(NewerCopy("etcd.db", 2 * now),))
@@ -324,6 +329,7 @@ def test_the_clock_proves_nothing_about_a_cluster_that_is_ahead_of_it():
     assert check_bump_without_etcd(advised, ahead).do.startswith("no action needed, unless")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("bump", "rank"),
     [pytest.param(1000, Rank.UNRANKED, id="a small bump"), pytest.param(BILLION, Rank.MINOR, id="the usual bump")],
@@ -334,6 +340,7 @@ def test_a_bump_that_a_dead_cluster_may_well_have_passed_stands_at_the_prompt(bu
     assert finding.rank == rank
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("copies", ["newer_copies", "older_copies"])
 def test_a_bump_below_the_revision_of_another_copy_stands_at_the_prompt(copies):
     plan = replace(PLAN, **{copies: (NewerCopy("etcd.db", 3 * BILLION),)})

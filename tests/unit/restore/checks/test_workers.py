@@ -87,6 +87,7 @@ def test_a_worker_that_has_lost_its_node_is_named(before, severity):
     assert "w-new" in finding.saw
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "working"),
     [
@@ -107,6 +108,7 @@ def test_a_node_outside_the_plan_works_if_it_renews_its_lease(changes, working):
     assert finding.data[WORKING] == working
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "answer",
     [
@@ -144,6 +146,7 @@ def test_of_8000_pods_only_a_few_lines_travel(tmp_path):
     assert lines[-1] == "counted 4000 8000"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("uid_on_m2", "asked"),
     [pytest.param("ours", ["m1"], id="one cluster"), pytest.param("other", ["m1", "m2"], id="two clusters")],

@@ -134,6 +134,7 @@ def test_the_configured_login_and_the_options_are_written_into_the_plan(
     assert "--connect-timeout" in responder.init(*ALL, "--connect-timeout", "60", code=2).stderr
 
 
+@pytest.mark.slow
 def test_the_plan_goes_to_a_file_once(responder: DiscoveryDriver) -> None:
     done = responder.init(*ALL, "--snapshot", "etcd.db", "-o", "plan.yaml")
     assert planfile.load(responder.out).name == "kubernetes"
@@ -230,6 +231,7 @@ def test_a_member_that_is_missing_is_the_next_command(responder: DiscoveryDriver
     assert ("DANGER" in done.stderr) == ("--snapshot" in option)
 
 
+@pytest.mark.slow
 def test_a_dead_host_may_be_left_out(responder: DiscoveryDriver) -> None:
     responder.machines[2].up = False
     for m in responder.machines:
@@ -248,6 +250,7 @@ def test_a_dead_host_may_be_left_out(responder: DiscoveryDriver) -> None:
     assert "--without" not in told, "a run goes on without a minority only"
 
 
+@pytest.mark.slow
 def test_without_a_snapshot_the_placeholder_is_valid_and_told(responder: DiscoveryDriver) -> None:
     responder.machines[1].backups = report_backup(path="/opt/backup/etcd.db")
     done = responder.init(*ALL, "-o", "plan.yaml")
@@ -257,6 +260,7 @@ def test_without_a_snapshot_the_placeholder_is_valid_and_told(responder: Discove
     golden(*(line for line in shown.output.splitlines() if "name-the-snapshot-here.db" in line))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("node", ["m2", "10.0.1.11"])
 def test_a_snapshot_on_a_host_by_its_member_or_its_address(responder: DiscoveryDriver, node: str) -> None:
     responder.machines[1].dead = 5000
@@ -387,6 +391,7 @@ def test_a_raw_database_gets_a_warning_and_is_not_allowed_automatically(responde
     assert not planfile.read(done.stdout.encode(), Path("p"))[0].snapshot.allow_missing_trailer
 
 
+@pytest.mark.slow
 def test_a_snapshot_in_a_store(responder: DiscoveryDriver) -> None:
     """Its sidecar tells the revision; which one is the latest changes, so that its sum is none for the plan."""
     shelf = FilledStore(responder.home / "store")
@@ -406,6 +411,7 @@ def test_a_snapshot_in_a_store(responder: DiscoveryDriver) -> None:
     assert plan.snapshot.source == f"{shelf.url}/{told.name}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "url",
     [
@@ -478,6 +484,7 @@ def test_a_member_name_that_is_invalid_in_a_plan_is_refused(responder: Discovery
     assert next_steps(done.stderr)[0].startswith(f"runbook init {' '.join(ALL)} {known}   # ")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [

@@ -66,6 +66,7 @@ def commands(error: Refused) -> list[str]:
     return [line.removeprefix("ssh root@") for line in error.by_hand if not line.startswith("#")]
 
 
+@pytest.mark.slow
 def test_the_order_has_the_names_of_this_cluster(tmp_path: Path) -> None:
     hosts = {"m1": JOINED, "m2": MEMBER | SNAPSHOT, "m3": JOINED, "w1": {CONFIG: "server: https://10.0.1.11:6443"}}
     error = refused(*(machine(tmp_path, name, files) for name, files in hosts.items()))

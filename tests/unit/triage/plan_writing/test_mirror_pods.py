@@ -23,6 +23,8 @@ from runbook.plan.plan import Node
 from tests.support.stored_bundles import HOST
 from tests.unit.triage.plan_writing.test_keys_beside_a_snapshot import KUBEADMS, WITHOUT_LIST, Machines, data, pki, read
 
+pytestmark = pytest.mark.slow
+
 MANIFESTS = "/etc/kubernetes/manifests"
 SECRET = "hidden-value"
 

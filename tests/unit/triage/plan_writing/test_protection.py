@@ -16,6 +16,8 @@ from tests.support.errors import next_steps
 from tests.support.objects import run_command, run_for_json
 from tests.support.store import PUBLIC
 
+pytestmark = pytest.mark.slow
+
 ENDPOINT = "http://127.0.0.1:9"
 
 

@@ -10,6 +10,8 @@ from runbook.plan.file import load as planfile
 from tests.support.driver.discovery import ALL, DiscoveryDriver
 from tests.support.driver.in_process import invoke
 
+pytestmark = pytest.mark.slow
+
 ENDPOINT = "http://127.0.0.1:9"
 
 

@@ -57,6 +57,7 @@ def test_workers_are_read_from_the_newest_member_without_deleted_nodes(responder
     assert responder.downloads == [IPS["m3"]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("newest", [None, bytes(32768), data(control_planes=())], ids=["lost", "damaged", "empty"])
 def test_workers_are_read_from_the_next_member_if_the_newest_is_unusable(responder, newest):
     keeps(responder, 0, newest, 20)
