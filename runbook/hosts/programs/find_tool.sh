@@ -55,7 +55,7 @@ read_image() {
   [ -n "$manifests" ] && [ -z "$is_image_read" ] || return 0
   is_image_read=yes
   image=$(images_of_manifest) || { ask_runtime; image=$(image_of_container); }
-  image=$(printf '%s\n' "$image" | grep -m 1 etcd)
+  case $image in *[[:cntrl:]]*) image=$(printf '%s\n' "$image" | grep -m 1 etcd) ;; *etcd*) ;; *) image= ;; esac
   series=$(printf '%s\n' "${image%%@*}" | sed -n -E 's/.*:v?([0-9]+\.[0-9]+)\.[^:/]*$/\1/p')
 }
 # Spares ``read_image`` for etcdctl: every etcdctl since 3.5 can ask every member.
@@ -77,6 +77,7 @@ have_one_image() {
 of_containerd() {
   may_be containerd || return 0
   rows=$(etcd_containers)
+  [ -n "$rows" ] || return 0
   # The manifest's image first: a container from before an upgrade may still exist.
   printf '%s\n' "$rows" | have_one_image || read_image
   for id in $({ printf '%s\n' "$rows" | grep -F " $image "; printf '%s\n' "$rows"; } | cut -d ' ' -f 1); do
@@ -143,7 +144,7 @@ runs() {
   runs_name=$1
   runs_path=$2
   case $runs_name in etcd) word=--version ;; *) word=version ;; esac
-  version=$(env -i "$runs_path" "$word" 2> /dev/null < /dev/null | sed -n 's/^etcd[ctlu]* [Vv]ersion: v\{0,1\}//p')
+  version=$(env -i GOMAXPROCS=1 "$runs_path" "$word" 2> /dev/null < /dev/null | sed -n 's/^etcd[ctlu]* [Vv]ersion: v\{0,1\}//p')
   tool=$runs_path
   [ -n "$version" ]
 }

@@ -35,6 +35,7 @@ find_it() {
   choose "$name" "$own"
 }
 [ $# != 0 ] || { find_it && [ -z "$unfit" ] && tool_with_birth; exit 0; }
+case $* in *' --help' | *' version') port= ;; esac # these dial nothing
 if find_it; then
   if [ -n "$port" ] && open=$(ss -Hltn sport = ":$port" 2> /dev/null) && [ -z "$open" ]; then
     "$tool" "$@" --dial-timeout=500ms --command-timeout=500ms && exit

@@ -12,6 +12,7 @@
 of_etcd=$1 port=$2
 shift 2
 sockets=$(ss -Htn state listening state established "$of_etcd" 2> /dev/null) && [ -z "$sockets" ] || exec "$@"
+export GOMAXPROCS=1 # kubectl starts with less CPU time, and has little else to do
 limit=1s
 case $(ss -Htne state established state close-wait "sport = :$port" 2> /dev/null) in
   *' ino:'[1-9]*) ;;
