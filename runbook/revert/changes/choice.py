@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 
 from runbook.base.errors import NextStep, Refused, RepeatCommand
 from runbook.revert.changes.change import Change
@@ -15,7 +16,7 @@ from runbook.snapshots.members.recovery.change_log import (
     WindowTooShort,
     look_back_from,
 )
-from runbook.snapshots.members.recovery.history import DELETION_VERBS
+from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
 from runbook.snapshots.members.recovery.moment import rfc3339
 
 _NOTHING_CHANGED = "nothing was changed"
@@ -45,6 +46,7 @@ class _Window:
             raise WindowTooShort
         self.changes = grouping.changes
         self.by_number = {change.number: change for change in self.changes}
+        self.by_entry = {write.entry: change for change in self.changes for write in change.writes}
         self.relations = Relations(grouping, self._read_value)
 
 
@@ -77,14 +79,24 @@ class ChosenChanges:
         """Return the change that has last deleted a key; None if the key exists again, or if the log has none."""
         if self.log.is_window:
             raise WindowTooShort
-        deletion = None
-        for event in self.log.events():
-            if event.key == key and not event.end:
-                deletion = (deletion or event) if event.verb in DELETION_VERBS else None
+        deletion = self._deletions.get(key)
         if deletion is None:
             return None
         self._window.reach_back(deletion.time)
-        return next((change for change in self._window.changes if deletion in change.writes), None)
+        return self._window.by_entry.get(deletion.entry)
+
+    @cached_property
+    def _deletions(self) -> dict[bytes, LogEvent]:
+        """For each key that no longer exists, the write that has begun its last deletion."""
+        deletions: dict[bytes, LogEvent] = {}
+        for event in self.log.events():
+            if event.end:
+                continue
+            if event.verb in DELETION_VERBS:
+                deletions.setdefault(event.key, event)
+            else:
+                deletions.pop(event.key, None)
+        return deletions
 
 
 def choose_changes(

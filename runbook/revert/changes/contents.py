@@ -1,6 +1,6 @@
 """Judge a change by the fields that it has written. Without both versions of an object in the log, the answer is no."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 
 from runbook.revert.changes.change import CREATED, DEFINITIONS, Change
 from runbook.revert.changes.values import Place, ReadValue, list_values, read_object, select_content
@@ -12,13 +12,15 @@ from runbook.snapshots.members.recovery.history import DELETION_VERBS, LogEvent
 _REPLICAS = ("spec", "replicas")
 
 
-def is_undone(change: Change, reverts: Sequence[Change], read_value: ReadValue) -> bool:
+def is_undone(change: Change, reverted: Mapping[bytes, LogEvent], read_value: ReadValue) -> bool:
     """Return True if runbook's later writes have left each field that a change has written at its earlier value.
+
+    ``reverted`` has runbook's last write of each key.
 
     A deletion has no author, so the log never shows that a revert has deleted an object which the change has created.
     """
     end = change.writes[-1].entry
-    latest = {write.key: write for revert in reverts for write in revert.writes if write.entry > end}
+    latest = {one.key: revert for one in change.writes if (revert := reverted.get(one.key)) and revert.entry > end}
     first = {write.key: write for write in reversed(change.writes)}
     last = {write.key: write for write in change.writes}
     keys = [key for key, effect in change.list_effects().items() if effect != CREATED]

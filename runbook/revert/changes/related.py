@@ -4,12 +4,12 @@ etcd's log has no authors, so these rules never join changes. They only say whic
 """
 
 import bisect
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from runbook.plan.deployment_tools import HELM, KUBECTL, find_tool
-from runbook.revert.changes.change import Change, find_namespace
+from runbook.revert.changes.change import Application, Change, find_namespace
 from runbook.revert.changes.contents import is_undone, list_damaged_changes
 from runbook.revert.changes.evidence import SCALER
 from runbook.revert.changes.grouping import Grouping
@@ -50,21 +50,47 @@ class _Traits:
         self.is_helm_revision = any(map(parse_record_key, self.keys))
 
 
+class _UndecidedChanges:
+    """The changes that one search has not come to yet. One command can make thousands within a minute."""
+
+    def __init__(self, all_traits: Iterable[_Traits], decided: Collection[Change]) -> None:
+        self._traits = {traits.change: traits for traits in all_traits}
+        self._by_second: dict[int, dict[Change, _Traits]] = defaultdict(dict)
+        for change, traits in self._traits.items():
+            for time in traits.times:
+                self._by_second[time][change] = traits
+        for change in decided:
+            self.take(change)
+
+    def take(self, change: Change) -> bool:
+        """Remove a change. Return False if it was decided already."""
+        traits = self._traits.pop(change, None)
+        for time in traits.times if traits else ():
+            del self._by_second[time][change]
+        return bool(traits)
+
+    def list_near(self, own: _Traits) -> list[_Traits]:
+        """Return those that are near in time to a change."""
+        seconds = {second for time in own.times for second in range(time - NEAR_SECONDS, time + NEAR_SECONDS + 1)}
+        return list(dict.fromkeys(other for second in sorted(seconds) for other in self._by_second[second].values()))
+
+
 class Relations:
     """The changes of one log, and the rules that relate them."""
 
     def __init__(self, grouping: Grouping, read_value: ReadValue) -> None:
         self._read_value = read_value
-        self._reverts = [change for change in grouping.changes if change.manager == RUNBOOK_MANAGER]
+        reverts = (change for change in grouping.changes if change.manager == RUNBOOK_MANAGER)
+        self._reverted = {write.key: write for revert in reverts for write in revert.writes}
         operators_kinds = {kind_of(write.key) for write in grouping.operator_writes if write.verb == "create"}
         self._traits = {
             change: _Traits(change, [write for write in change.writes if not _is_routine(write, operators_kinds)])
             for change in grouping.changes
         }
-        self._by_second: dict[int, list[_Traits]] = defaultdict(list)
+        self._by_application: dict[Application, list[_Traits]] = defaultdict(list)
         for traits in self._traits.values():
-            for time in traits.times:
-                self._by_second[time].append(traits)
+            for application in traits.change.applications:
+                self._by_application[application].append(traits)
 
     def find(self, chosen: Sequence[Change], kept: Collection[int], known: Mapping[Change, str]) -> list[RelatedChange]:
         """Return the changes that are related to the chosen ones, or to a related one, oldest first.
@@ -73,43 +99,34 @@ class Relations:
         in ``kept`` are left out, and nothing is related through them. The same holds for what a revert has undone.
         """
         reasons: dict[Change, str] = {}
-        members = list(chosen)
-        decided = set(chosen)
+        waiting = deque(chosen)
+        members = set(chosen)
+        undecided = _UndecidedChanges(self._traits.values(), decided=chosen)
 
         def add(candidates: Iterable[tuple[Change, str]]) -> None:
             for change, reason in candidates:
-                if change not in decided and change.number not in kept and not self._is_undone(change):
+                if undecided.take(change) and change.number not in kept and not self._is_undone(change):
                     reasons[change] = reason
-                    members.append(change)
-                decided.add(change)
+                    members.add(change)
+                    waiting.append(change)
 
         add(known.items())
-        for member in members:  # the list grows
-            add(self._list_near(self._traits[member]))
+        while waiting:
+            member = waiting.popleft()
+            add(_list_near(self._traits[member], undecided))
             add(self._list_waves(self._traits[member], members))
             add(self._list_damaged(member))
         return [RelatedChange(change, reasons[change]) for change in self._traits if change in reasons]
 
     def _is_undone(self, change: Change) -> bool:
-        return is_undone(change, self._reverts, self._read_value)
-
-    def _list_near(self, own: _Traits) -> Iterator[tuple[Change, str]]:
-        number = own.change.number
-        seconds = {second for time in own.times for second in range(time - NEAR_SECONDS, time + NEAR_SECONDS + 1)}
-        for other in dict.fromkeys(other for second in sorted(seconds) for other in self._by_second.get(second, ())):
-            if _are_separate_deployments(own, other):
-                continue
-            if not other.tool and (_is_in_reach(own, other) or _may_be_one_deletion(own, other)):
-                yield other.change, f"its writer is unknown, and it was made at about the time of change {number}"
-            elif _may_be_one_command(own, other):
-                yield other.change, f"it was made by the same tool as change {number}, at about the same time"
+        return is_undone(change, self._reverted, self._read_value)
 
     def _list_waves(self, own: _Traits, members: Collection[Change]) -> Iterator[tuple[Change, str]]:
         """Yield the application's changes in both directions, until an object is repeated: that is another sync."""
         for tool, name in own.change.applications:
             if tool == HELM:  # its records mark the end
                 continue
-            parts = [other for other in self._traits.values() if (tool, name) in other.change.applications]
+            parts = self._by_application[tool, name]
             place = parts.index(own)
             for neighbours in (reversed(parts[:place]), parts[place + 1 :]):
                 keys = {key for part in parts if part.change in members for key in part.keys}
@@ -122,6 +139,17 @@ class Relations:
     def _list_damaged(self, own: Change) -> Iterator[tuple[Change, str]]:
         for change in list_damaged_changes(own, self._traits, self._read_value):
             yield change, f"it has lost fields that change {own.number} has dropped from a CustomResourceDefinition"
+
+
+def _list_near(own: _Traits, undecided: _UndecidedChanges) -> Iterator[tuple[Change, str]]:
+    number = own.change.number
+    for other in undecided.list_near(own):
+        if _are_separate_deployments(own, other):
+            continue
+        if not other.tool and (_is_in_reach(own, other) or _may_be_one_deletion(own, other)):
+            yield other.change, f"its writer is unknown, and it was made at about the time of change {number}"
+        elif _may_be_one_command(own, other):
+            yield other.change, f"it was made by the same tool as change {number}, at about the same time"
 
 
 def _is_routine(write: LogEvent, operators_kinds: Collection[str]) -> bool:

@@ -1,7 +1,9 @@
 """Decide from etcd's data which of a change's new objects its revert deletes, and describe those that stay."""
 
 import contextlib
-from collections.abc import Collection, Iterator
+import re
+from collections.abc import Collection, Iterator, Sequence
+from itertools import groupby
 
 from runbook.base.errors import Refused
 from runbook.base.text import list_briefly
@@ -17,6 +19,9 @@ from runbook.revert.parcel.parcel import ParcelNote
 from runbook.snapshots.etcd_files.format.object_names import kind_of, parts_of
 from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.etcd_files.objects.index import Index
+
+_SEARCHED_BYTES = 100
+"""So much of a name is searched for. That limits the depth of the pattern."""
 
 
 def choose_removals(reversal: Reversal, states: States, read: ReadObject) -> None:
@@ -80,19 +85,29 @@ def _read_possible_users(
     """
     yield from reversal.deleted.values()
     yield from (versions.request for versions in reversal.updates.values())
-    names = {parts_of(key)[2].encode() for key in reversal.new}
+    names = re.compile(_format_search(sorted({parts_of(key)[2].encode()[:_SEARCHED_BYTES] for key in reversal.new})))
     kinds = set(map(kind_in_etcd, (*REFERRING_KINDS, new_objects.INGRESS)))
     for key, place in now.live.items():
         kind = kind_of(key)
         if (kind not in kinds and "." not in kind) or key in skipped or key in reversal.updates:
             continue
         with contextlib.suppress(Refused):  # a search is much faster than decoding
-            value = now.read_plain(key, place)
-            if not any(name in value for name in names):
+            if not names.search(now.read_plain(key, place)):
                 continue
         body = read(now, key).body
         if not (id_of(body).kind == POD and controller_of(body["metadata"].get("ownerReferences"))):
             yield body
+
+
+def _format_search(names: Sequence[bytes]) -> bytes:
+    """Return a pattern that finds any of these sorted names. It is a tree, so more names hardly slow the search."""
+    if not names[0]:
+        return b""
+    branches = [
+        re.escape(first) + _format_search([name[1:] for name in group])
+        for first, group in groupby(names, key=lambda name: name[:1])
+    ]
+    return b"(?:%s)" % b"|".join(branches) if branches[1:] else branches[0]
 
 
 def describe_new_objects(reversal: Reversal, states: States, read: ReadObject) -> Iterator[ParcelNote]:

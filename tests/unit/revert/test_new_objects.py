@@ -188,6 +188,14 @@ def test_an_object_stays_for_later_work(shop, make_later, reason):
     assert stays_for(revert(shop, change), "it", reason)
 
 
+@pytest.mark.parametrize("used", ["a.b", "a.b-2", "a.c", "z" * 253], ids=["short", "longer", "sibling", "longest"])
+def test_the_used_one_of_similar_names_stays(shop, used):
+    names = {"a.b", "a.b-2", "a.c", "z" * 253}
+    change = make_change(shop, *(make_object("ConfigMap", name) for name in names))
+    shop.put(make_user("Deployment", "web", used))
+    assert list_removed(revert(shop, change)) == names - {used}
+
+
 def test_what_kubernetes_has_written_since_is_no_edit(shop):
     change = make_change(shop, new := make_object("Deployment", "web", spec={"replicas": 1}))
     scaled = edit(new, spec={"replicas": 5}, status={"replicas": 5})

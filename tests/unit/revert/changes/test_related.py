@@ -2,11 +2,14 @@
 
 import contextlib
 import json
+from unittest import mock
 
 import pytest
 
 from runbook.base.errors import NextStep
+from runbook.revert.changes import related
 from runbook.revert.changes.choice import choose_changes
+from runbook.snapshots.members.recovery.change_log import ChangeLog
 from runbook.snapshots.members.recovery.moment import rfc3339
 from tests.support.made_log import CONTROLLERS, OWNED, MadeLog, of_argo, of_release
 
@@ -190,8 +193,24 @@ def test_the_change_that_has_deleted_an_object_is_found_however_old_it_is(log):
     edited = log.write(WEB, "kubectl-edit")
     with choosing(log, edited) as chosen:
         deleter = chosen.find_deleter(f"/registry/{PRICES}".encode())
-        related = chosen.list_related({deleter.number: "it has deleted it"})
-    assert [change.number for change, _ in related] == [deleted, also_deleted]
+        found = chosen.list_related({deleter.number: "it has deleted it"})
+    assert [change.number for change, _ in found] == [deleted, also_deleted]
+
+
+def test_the_log_is_read_once_for_all_deleted_objects(log, monkeypatch):
+    deleted = [log.delete(PRICES), log.delete(BINDING)]
+    with choosing(log, log.write(WEB, "kubectl-edit")) as chosen:
+        assert chosen.find_deleter(f"/registry/{PRICES}".encode()).number == deleted[0]
+        monkeypatch.delattr(ChangeLog, "events")
+        assert chosen.find_deleter(f"/registry/{BINDING}".encode()).number == deleted[1]
+
+
+def test_each_change_of_one_command_is_compared_once(log, monkeypatch):
+    first, *others = (log.write(f"configmaps/team-{number}/prices", APPLY) for number in range(30))
+    compare = mock.Mock(wraps=related._may_be_one_command)
+    monkeypatch.setattr(related, "_may_be_one_command", compare)
+    assert list_related(log, first) == others
+    assert compare.call_count < 2 * len(others)
 
 
 def test_an_object_that_exists_again_has_no_deleter(log):
