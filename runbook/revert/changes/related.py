@@ -47,6 +47,7 @@ class _Traits:
         self.namespaces = set(map(find_namespace, self.keys))
         """It has b"" if an object has no namespace."""
         self.times = sorted({write.time for write in writes})
+        self.api_times = sorted(change.api_times)
         self.is_helm_revision = any(map(parse_record_key, self.keys))
 
 
@@ -165,6 +166,8 @@ def _is_routine(write: LogEvent, operators_kinds: Collection[str]) -> bool:
 
 def _are_near(times: Sequence[int], other_times: Sequence[int], seconds: int) -> bool:
     """Return True if two sorted lists have times that are at most so many seconds apart."""
+    if not (times and other_times) or other_times[0] - times[-1] > seconds or times[0] - other_times[-1] > seconds:
+        return False
     return any(
         bisect.bisect_left(times, time - seconds) < bisect.bisect_right(times, time + seconds) for time in other_times
     )
@@ -201,4 +204,4 @@ def _may_be_one_command(own: _Traits, other: _Traits) -> bool:
     if own.change.applications != other.change.applications:  # kubectl marks every object of an ApplySet
         return False
     is_same_manager = own.change.manager == other.change.manager
-    return is_same_manager and _are_near(sorted(own.change.api_times), sorted(other.change.api_times), KUBECTL_SECONDS)
+    return is_same_manager and _are_near(own.api_times, other.api_times, KUBECTL_SECONDS)
