@@ -30,7 +30,7 @@ def encode_json(metadata, content):
 
 
 def encode_protobuf(metadata, content):
-    fields = [(7, metadata["generation"])]
+    fields = [(5, metadata.get("uid", "").encode()), (7, metadata["generation"])]
     fields += [(9, proto((1, THEN)))] if "deletionTimestamp" in metadata else []
     for number, name in ((11, "labels"), (12, "annotations")):
         fields += [(number, proto((1, k.encode()), (2, v.encode()))) for k, v in metadata.get(name, {}).items()]
@@ -121,10 +121,10 @@ class MadeLog:
     def as_change_log(self, **more):
         return ChangeLog("the log", self.open(), THEN, self.base + 1, **more)
 
-    def group(self, since=0):
+    def group(self, since=0, reverted_writes=()):
         writes = self.open()
         try:
-            return group_changes(writes, writes.read_value, since)
+            return group_changes(writes, writes.read_value, since, reverted_writes)
         finally:
             writes.close()
 

@@ -17,6 +17,7 @@ from runbook.base.errors import Refused
 from runbook.hosts.connecting import enter_lab
 from runbook.operate.forks.known import find_known_forks
 from runbook.operate.forks.replaced_data import ReplacedData, list_stored_bases, match_old_data
+from runbook.operate.forks.reverted_writes import find_reverted_writes
 from runbook.operate.snapshots.private_keys import load_keys_if_encrypted
 from runbook.operate.snapshots.unavailable import SnapshotUnavailable
 from runbook.plan.fork import CLOCK_TOLERANCE, Forks
@@ -90,9 +91,10 @@ class LogSearch:
         with _refusing_local_errors():
             disks = self.stack.enter_context(open_host_disks(self._members, SSH_WINDOW_SIZE))
         logs = self._read_logs(disks, allows_window=allows_window)
+        reverted_writes = find_reverted_writes(self.plan, disks)
         for disk in disks:
             disk.release_link()
-        return logs
+        return [replace(log, reverted_writes=reverted_writes) for log in logs]
 
     def _read_logs(self, disks: Sequence[HostDisk], *, allows_window: bool) -> list[ChangeLog]:
         with _refusing_local_errors():

@@ -27,6 +27,7 @@ unsure() {
   done
 }
 if [ -n "$dir" ]; then
+  if [ "$purpose" = managers ] && [ -e "$dir/revert.unmarked" ] && [ ! -s "$dir/created" ]; then exit 0; fi
   [ -n "$scopes" ] || scopes=$(indexed scope) || exit
   [ -n "$scopes" ] || exit 0
   gzip -t "$dir/objects.gz" && indexed item || exit

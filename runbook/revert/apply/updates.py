@@ -62,6 +62,8 @@ class Update:
     """For a Helm record: the word of the revision that supersedes it, as long as the run has not created that."""
     restart_sources: list[str] = field(default_factory=list)
     """For an update that only restarts pods: the ConfigMaps and Secrets that must be reverted first."""
+    was_tried: bool = False
+    """The run has begun to send its single write, which leaves no mark on the object."""
 
     @property
     def id(self) -> ObjectId:
@@ -99,7 +101,9 @@ class Update:
     def find_undo_state(self) -> UpdateState:
         """Return the state of an undo that has no record yet."""
         if not (self.written or self._is_unrecorded):
-            return UpdateState.DONE
+            # Without a record, the run's single write looks like the same write by the earlier manager itself.
+            may_be_own = self.was_tried and self._is_same_object and not self.renewal.changed
+            return UpdateState.CONFLICT if may_be_own else UpdateState.DONE
         if self.live and not self.undo.changed:
             has_lost_annotation = self._lacks_annotation(self.live) and field_at(self.undo.request, LAST_APPLIED)
             return UpdateState.PENDING if has_lost_annotation and self._is_same_object else UpdateState.DONE
@@ -141,6 +145,7 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
     """Parse the lines of a parcel, or the output of ``look_updates.sh``. Raises ParseError."""
     updates: dict[str, Update] = {}
     written = {}
+    tried = set()
     created = set()
     live: dict[ObjectId, Json] = {}
     try:
@@ -150,6 +155,8 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
                 _parse_version(updates, tag, *fields)
             elif tag == "written":
                 written[fields[0]] = json.loads(fields[1])
+            elif tag == "tried":
+                tried.update(fields)
             elif tag == "created":
                 created.add(fields[0])
             elif tag == "live":
@@ -159,14 +166,23 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
     except ValueError, LookupError, TypeError, AttributeError:
         raise ParseError("the list of objects is cut off, or not what kubectl prints") from None
     for update in updates.values():
-        update.written = written.get(update.word, {})
         update.live = live.get(update.id, {})
+        update.written = _find_written(update, written.get(update.word, {}))
+        update.was_tried = update.word in tried
         successor = update.lines[REVERT].successor
         if successor.startswith(f"{_RESTART} "):
             update.restart_sources = successor.split()[1:]
         elif successor != LATER and successor not in created:
             update.awaited = successor
     return list(updates.values())
+
+
+def _find_written(update: Update, record: Json | int) -> Json:
+    """Return what the run has written. The record of a single write has only the new resourceVersion."""
+    if not isinstance(record, int):
+        return record
+    is_untouched = field_at(update.live, ("metadata", "resourceVersion")) == str(record)
+    return update.live if is_untouched else update.request
 
 
 def _parse_version(updates: dict[str, Update], tag: str, word: str, wave: str, text: str, *columns: str) -> None:

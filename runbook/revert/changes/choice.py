@@ -41,7 +41,7 @@ class _Window:
         self._since = time - RELATED_SECONDS
         if self.log.is_window and look_back_from(self._since) < self.log.whole_since:
             raise WindowTooShort
-        grouping = group_changes(self.log.events(), self._read_value, self._since)
+        grouping = group_changes(self.log.events(), self._read_value, self._since, self.log.reverted_writes)
         if self.log.is_window and not all(change.is_exact for change in grouping.changes):
             raise WindowTooShort
         self.changes = grouping.changes

@@ -4,7 +4,7 @@ The log does not name a writer. A value shows its field managers, each with the 
 no value, so only the deleted object's last value says anything, and only if the log still has that value.
 """
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from enum import Enum, auto
 from functools import lru_cache
 from typing import NamedTuple
@@ -105,9 +105,10 @@ class WriteEvidence(NamedTuple):
 
 
 class Witness:
-    """Examines the writes of one log."""
+    """Examines the writes of one log. ``reverted_writes`` are runbook's, by their UIDs and revisions."""
 
-    def __init__(self, read_value: ReadValue) -> None:
+    def __init__(self, read_value: ReadValue, reverted_writes: Container[tuple[str, int]] = ()) -> None:
+        self._reverted_writes = reverted_writes
         self.log_began_at = 0
         """The time of the log's first write."""
         self._read_value = read_value
@@ -143,6 +144,8 @@ class Witness:
         is_in_run = any(manager.name == RUNBOOK_MANAGER for manager in metadata.managers)
         if is_in_run and writer.name == "kubectl" and not writer.subresource:
             writer = writer._replace(name=RUNBOOK_MANAGER)  # a run uses `kubectl apply set-last-applied`
+        if (metadata.uid, event.revision) in self._reverted_writes:
+            writer = FieldManager(RUNBOOK_MANAGER, writer.time, "")
         if find_tool(writer.name) == PULUMI:
             writer = writer._replace(name="pulumi-kubernetes")  # each object's manager has a random suffix
         previous = self._read_metadata(event.previous_entry, event.key) or metadata

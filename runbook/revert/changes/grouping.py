@@ -6,7 +6,7 @@ made lets a revert undo somebody else's work.
 
 import bisect
 from collections import defaultdict
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
@@ -37,12 +37,17 @@ class Grouping(NamedTuple):
     operator_writes: list[LogEvent]
 
 
-def group_changes(events: Iterable[LogEvent], read_value: ReadValue, since: float = 0.0) -> Grouping:
+def group_changes(
+    events: Iterable[LogEvent],
+    read_value: ReadValue,
+    since: float = 0.0,
+    reverted_writes: Container[tuple[str, int]] = (),
+) -> Grouping:
     """Return the changes that have a write at or after the time ``since``.
 
     Each change is whole, and is the same for every ``since``. Values that have no bearing on them are not read.
     """
-    witness = Witness(read_value)
+    witness = Witness(read_value, reverted_writes)
     grouper = _Grouper(witness, Releases(read_value))
     needed_from, is_needed = look_back_from(since), False
     for event in events:

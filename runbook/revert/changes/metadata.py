@@ -20,7 +20,7 @@ _RAW = 2
 _METADATA, _SPEC = 1, 2
 _REPLICAS = 1
 """The field of the spec, in each built-in kind that can be scaled."""
-_GENERATION, _DELETION_TIME, _LABELS, _ANNOTATIONS, _OWNERS, _MANAGERS = 7, 9, 11, 12, 13, 17
+_UID, _GENERATION, _DELETION_TIME, _LABELS, _ANNOTATIONS, _OWNERS, _MANAGERS = 5, 7, 9, 11, 12, 13, 17
 _MALFORMED = (LookupError, ValueError, TypeError, AttributeError, OverflowError, RecursionError)
 
 
@@ -58,6 +58,7 @@ class Metadata(NamedTuple):
     """What the subresource `scale` writes. It is read only if the object has such a manager."""
     content: object = None
     """What a custom resource has besides its status and its metadata."""
+    uid: str = ""
 
 
 def parse_metadata(value: bytes) -> Metadata | None:
@@ -82,7 +83,7 @@ def _list_object_fields(value: bytes) -> list[tuple[int, Any]]:
 
 def _parse_protobuf(parts: Mapping[int, bytes]) -> Metadata:
     managers, marks, owners = [], {}, []
-    generation, is_terminating = 0, False
+    uid, generation, is_terminating = "", 0, False
     for number, field in fields(parts[_METADATA]):
         if number == _MANAGERS:
             entry = dict(fields(field))
@@ -94,13 +95,15 @@ def _parse_protobuf(parts: Mapping[int, bytes]) -> Metadata:
         elif number == _OWNERS:
             owner = dict(fields(field))
             owners.append({"kind": _as_text(owner, 1), "controller": owner.get(6)})
+        elif number == _UID:
+            uid = field.decode(errors="replace")
         elif number == _GENERATION:
             generation = field
         elif number == _DELETION_TIME:
             is_terminating = bool(field)
     is_scaled = any(manager.is_scaler for manager in managers)
     replicas = dict(fields(parts.get(_SPEC, b""))).get(_REPLICAS) if is_scaled else None
-    return Metadata(tuple(managers), marks, tuple(owners), generation, is_terminating, replicas)
+    return Metadata(tuple(managers), marks, tuple(owners), generation, is_terminating, replicas, uid=uid)
 
 
 def _as_text(message: Mapping[int, bytes], number: int) -> str:
@@ -120,6 +123,7 @@ def _parse_json(body: Json) -> Metadata:
         bool(metadata.get("deletionTimestamp")),
         field_at(body, tuple(name.removeprefix("f:") for name in min(scaled_fields))) if scaled_fields else None,
         select_content(body) if "." in str(body.get("apiVersion")) else None,
+        str(metadata.get("uid") or ""),
     )
 
 

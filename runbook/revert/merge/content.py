@@ -70,7 +70,7 @@ def revert_fields(wanted: Json, mistaken: Json, now: Json, circumstances: Circum
     This is the one merge: for a mistake, for the work that a restore has lost, and for a rollback.
     """
     shape = find_shape(wanted, mistaken, now)
-    versions = _normalize(wanted), _normalize(mistaken), _normalize(now)
+    versions = normalize(wanted), normalize(mistaken), normalize(now)
     reasons = dict(_find_reasons_to_keep(wanted, mistaken, now, circumstances))
     unnamed = set(_find_assigned_fields(wanted, now))
 
@@ -102,7 +102,7 @@ def revert_fields(wanted: Json, mistaken: Json, now: Json, circumstances: Circum
 def overlay_change(start: Json, end: Json, base: Json) -> Json:
     """Return ``base`` with the fields that have changed from ``start`` to ``end``, whatever values it had in them."""
     merge = Merge(find_shape(start, end, base), overwrites=True)
-    result: Json = json.loads(json.dumps(merge.apply(_normalize(end), _normalize(start), _normalize(base))))
+    result: Json = json.loads(json.dumps(merge.apply(normalize(end), normalize(start), normalize(base))))
     set_field(result, LAST_APPLIED, _merge_last_applied(end, start, base, merge.shape, overwrites=True))
     return result
 
@@ -136,7 +136,7 @@ def content_digest(body: Json, paths: Sequence[ValuePath] = ()) -> str:
     return digest([[] if value is ABSENT else [value] for value in values])
 
 
-def _normalize(body: Json) -> Json:
+def normalize(body: Json) -> Json:
     """Return an object in the form that is the same in etcd and in the API server's answers."""
     metadata = body["metadata"]
     maps = {name: metadata.get(name) or {} for name in ("labels", "annotations")}

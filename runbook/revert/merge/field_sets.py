@@ -40,7 +40,7 @@ def without_fields(entry: Json, paths: Container[ValuePath]) -> Json:
     """Return a manager's entry without these fields, and without the fields in them."""
 
     def is_removed(member: Member) -> bool:
-        path = tuple(_parse_step(name) or "" for name in member)
+        path = tuple(parse_step(name) or "" for name in member)
         return any(path[:length] in paths for length in range(1, len(path) + 1))
 
     return {**entry, "fieldsV1": format_members(member for member in list_members(entry) if not is_removed(member))}
@@ -106,11 +106,11 @@ def _parse_entries(body: Json) -> Iterator[tuple[str, _Tree]]:
 
 
 def _parse_tree(node: Json) -> _Tree:
-    return {step: _parse_tree(child) for name, child in node.items() if (step := _parse_step(name)) is not None}
+    return {step: _parse_tree(child) for name, child in node.items() if (step := parse_step(name)) is not None}
 
 
-def _parse_step(name: str) -> PathStep | None:
-    """Return None for `.`, and for an element whose key is a map or a list."""
+def parse_step(name: str) -> PathStep | None:
+    """Return the step for a name; None for `.`, and for an element whose key is a map or a list."""
     form, _, text = name.partition(":")
     if form == "f":
         return text

@@ -15,6 +15,7 @@ from runbook.revert.deletions.selection import read_or_empty
 from runbook.revert.merge import content, erasure, marks
 from runbook.revert.merge.kept_fields import describe_kept_fields
 from runbook.revert.merge.merging import format_path
+from runbook.revert.merge.single_write import RAW, SingleWrite, find_single_write
 from runbook.revert.mistakes.created_objects import describe_new_objects
 from runbook.revert.mistakes.helm_revert import revert_releases
 from runbook.revert.mistakes.mistaken_revisions import MistakenRevisions
@@ -32,6 +33,9 @@ from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.etcd_files.objects.encryption import EncryptionKey
 from runbook.snapshots.etcd_files.objects.index import label
 from runbook.snapshots.etcd_files.objects.order import wave_of
+
+_MAX_BATCHES = 20
+"""Each manager needs a kubectl of its own, and so does each raw request. Beyond these, second writes are cheaper."""
 
 
 def build_parcel(
@@ -55,8 +59,10 @@ def build_parcel(
     restarts = plan_restarts(reversal, states, read)
     successors |= restarts.waits
     all_updates = reversal.updates | restarts.updates
+    batches: set[object] = set()
     for key in sorted(all_updates, key=lambda key: wave_of(kind_of(key)).place):
-        item = _pack_update(builder.packer, key, all_updates[key], successors.get(key, ""))
+        single_write = None if key in successors else _choose_single_write(key, all_updates[key], batches)
+        item = _pack_update(builder.packer, key, all_updates[key], successors.get(key, ""), single_write)
         item.is_restarted = key in restarts.updates
         item.task_without_revision = list(tasks.get(key, ()))
         if item.may_have_stuck_pods:
@@ -89,7 +95,20 @@ def _pack_deleted(builder: ParcelBuilder, reversal: Reversal, states: States, re
     return [key for key in builder.list_created_keys() if key in reversal.deleted or key not in states.now.live]
 
 
-def _pack_update(packer: Packer, key: bytes, versions: Versions, successor: str) -> ParcelItem:
+def _choose_single_write(key: bytes, versions: Versions, batches: set[object]) -> SingleWrite | None:
+    """Return an object's single write, unless that would start one kubectl too many. This adds to ``batches``."""
+    write = find_single_write(versions.wanted, versions.request, versions.now)
+    if not write:
+        return None
+    batch = key if write.verb == RAW else (wave_of(kind_of(key)), write.verb, write.manager)
+    if len(batches) < _MAX_BATCHES:
+        batches.add(batch)
+    return write if batch in batches else None
+
+
+def _pack_update(
+    packer: Packer, key: bytes, versions: Versions, successor: str, single_write: SingleWrite | None
+) -> ParcelItem:
     wanted = versions.wanted
     now = versions.now
     request = versions.request
@@ -105,7 +124,7 @@ def _pack_update(packer: Packer, key: bytes, versions: Versions, successor: str)
     if marks.is_pending(request):
         item.managers = packer.add_managers(marks.managers_of(wanted))
         item.replaced_managers = packer.add_managers(marks.managers_of(now))
-    packer.add_update(item, (request, _path_of(key, request)), (now, _path_of(key, now)), successor)
+    packer.add_update(item, (request, _path_of(key, request)), (now, _path_of(key, now)), successor, single_write)
     return item
 
 

@@ -16,6 +16,7 @@ It is compressed text. Each line has a tag and further fields, separated by tabs
 
 A revert adds the following. Each object that it updates has a line for the update, and then one for its undo:
 
+    once      WORD  VERB  MANAGER  JSON          if there is one, a request that needs no second write
     revert    WORD  WAVE  JSON  APPLIED  PATH    the request
     put-back  WORD  WAVE  JSON  APPLIED  PATH    the version that it replaces
     summary   JSON                               the counts and the hazards; see ``comparison.summary``
@@ -112,14 +113,23 @@ class Packer:
             self._needs.append(f"needs\tstatus\t{item.script_name}")
 
     def add_update(
-        self, item: ParcelItem, request: tuple[Json, str], replaced: tuple[Json, str], successor: str = ""
+        self,
+        item: ParcelItem,
+        request: tuple[Json, str],
+        replaced: tuple[Json, str],
+        successor: str = "",
+        single_write: tuple[str, str, Json] | None = None,
     ) -> None:
         """Add an object that exists. Each version has its path in the API.
 
         ``successor`` is the word of an object that the run must have created before this update.
+        ``single_write`` has a verb, a field manager and a body, which the first attempt sends in place of the request.
         """
         self.items[item.id] = item
         word = "/".join((item.id.kind.partition(".")[0], item.id.namespace, item.id.name, item.uid))
+        if single_write:
+            verb, manager, body = single_write
+            self._write_line("once", word, verb, manager, compact_json(body))
         for tag, (body, path) in ((REVERT, request), (PUT_BACK, replaced)):
             if applied := last_applied(body):
                 columns = (compact_json(with_last_applied(body, None)), compact_json(applied))

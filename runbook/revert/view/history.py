@@ -35,7 +35,7 @@ def list_writes(logs: Sequence[ChangeLog], search: ChangeSearch, read_keys: Read
     for log in logs:
         if log.restore and log.restore.at >= since:
             yield log.restore
-        changes = group_changes(log.events(), open_values(log, read_keys), since).changes
+        changes = group_changes(log.events(), open_values(log, read_keys), since, log.reverted_writes).changes
         by_entry = {write.entry: change for change in changes for write in change.writes}
         yield from (ListedWrite(event, by_entry.get(event.entry)) for event in filter(search, log.events()))
 

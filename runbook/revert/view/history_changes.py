@@ -51,7 +51,8 @@ def list_changes(logs: Sequence[ChangeLog], search: ChangeSearch, read_keys: Rea
     for log in logs:
         if log.restore and log.restore.at >= wanted.since:
             found.rows.append(log.restore)
-        grouping = group_changes(search.watch(log.events()), open_values(log, read_keys), wanted.since)
+        events = search.watch(log.events())
+        grouping = group_changes(events, open_values(log, read_keys), wanted.since, log.reverted_writes)
         found.operator_writes += filter(wanted, grouping.operator_writes)
         for change in grouping.changes:
             if count := sum(map(wanted, change.writes)):

@@ -167,7 +167,7 @@ def _left_alone_tasks(history: RunHistory) -> list[dict[str, str]]:
     if not (listings and listings[-1].output):
         return []
     why = (
-        "check these objects, which have changed since the revert, so the rollback has left them as they are: "
+        "check these objects, which may have changed since the revert, so the rollback has left them as they are: "
         f"{printable(listings[-1].output)}"
     )
     return [{"id": "changed-since-revert", "why": why, "on": "", "command": "", "when": ""}]

@@ -14,7 +14,7 @@ from tests.cluster.real.api import unique
 from tests.lab.conftest import NAME
 from tests.lab.real_api import BUILT, kubectl, real_api
 from tests.lab.repair_runs import on
-from tests.support.bad_sync import GOOD_PASSWORD, SyncedTeam
+from tests.support.bad_sync import GOOD_PASSWORD, SERVER_SIDE, SyncedTeam
 from tests.support.driver.lab import LabDriver
 from tests.support.ledger import Ledger
 from tests.unit.revert.test_helm import MARKS, make_chart, make_record
@@ -124,6 +124,57 @@ def test_later_work_in_other_fields_stays_with_its_managers(responder: LabDriver
 
     run(responder, "rollback")
     assert team.read_state() == bad
+
+
+def list_writes_after(responder: LabDriver, team: SyncedTeam, revision: str) -> list[dict]:
+    """Return the log's writes to the team's objects, without those of the controllers."""
+    answer = responder.runbook("history", "-n", team.name, "--output=json", *responder.logins())
+    writes = json.loads(answer.stdout)["changes"]
+    return [write for write in writes if write["revision"] > int(revision) and write["change"]]
+
+
+def test_each_object_is_written_once_and_history_shows_one_change(responder: LabDriver, team: SyncedTeam) -> None:
+    def write_as_helm(verb: str, version: str) -> None:
+        metadata = {"name": "chart", "labels": {"team": "yes"}}
+        body = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": {"version": version}}
+        team(verb, "--field-manager=helm", "-f-", input=json.dumps(body))
+
+    def apply_neighbour(name: str) -> None:
+        team.apply(
+            [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"a": ""}}], *SERVER_SIDE
+        )
+
+    write_as_helm("create", "good")
+    good, before = team.read_state(), read_revision(responder)
+    team.sync("bad", with_extras=True)
+    write_as_helm("replace", "bad")
+    bad, through = team.read_state(), read_revision(responder)
+
+    command = ("revert", "--to", before, "--through", through, *responder.logins(), "--yes")
+    responder.during(command, lambda line: line.get("step") == "LockHosts", partial(apply_neighbour, "first"))
+    apply_neighbour("second")
+    assert team.read_state() == good
+    versions = team("get", "cm,secrets,svc", "-lteam", "-ojsonpath={.items[*].metadata.resourceVersion}").split()
+    first, *reverted, second = list_writes_after(responder, team, through)
+    assert len(reverted) == len(good)
+    assert set(map(int, versions)) <= {write["revision"] for write in reverted}, "no second write has followed"
+    assert {write["change"] for write in reverted} == {reverted[0]["revision"]}
+    assert reverted[0]["revision"] not in (first["change"], second["change"])
+
+    run(responder, "rollback")
+    assert team.read_state() == bad
+    run(responder, "finish", "--yes")
+    assert list_writes_after(responder, team, through)[1 : len(good) + 1] == reverted
+
+
+def test_a_rollback_names_a_single_write_whose_record_is_lost(responder: LabDriver, team: SyncedTeam) -> None:
+    good, before = team.read_state(), read_revision(responder)
+    team.sync("bad")
+    bad = team.read_state()
+    revert(responder, "-n", team.name, "--to", before, "--yes")
+    on(responder, "m1", "sed -i /object-11/d /var/lib/etcd-runbook/*/revert.once.*")
+    assert f"configmap/{team.name}/object-11" in run(responder, "rollback")
+    assert team.read_state() == {**bad, "object-11": good["object-11"]}
 
 
 def test_a_resource_that_was_applied_in_another_version_keeps_its_last_applied_configuration(

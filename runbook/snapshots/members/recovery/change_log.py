@@ -60,6 +60,8 @@ class ChangeLog:
     joined: tuple[ChangeLog, ...] = ()
     whole_since: float = 0
     """If this is set, most earlier writes were left out, and the revisions of the others are not exact."""
+    reverted_writes: frozenset[tuple[str, int]] = frozenset()
+    """The UID and the revision of each write that a revert has made under another field manager's name."""
 
     @property
     def is_window(self) -> bool:

@@ -212,6 +212,15 @@ def test_a_revert_is_one_change_with_its_helm_revision(log):
     assert list_changes(log) == [("runbook", own)]
 
 
+def test_a_revert_under_the_earlier_manager_is_known_by_its_record(log):
+    before = log.write("configmaps/shop/first", ARGO, uid="first")
+    reverted = log.write(PRICES, ARGO, uid="prices")
+    after = log.write("configmaps/shop/second", ARGO, uid="second")
+    changes = log.group(reverted_writes={("prices", reverted), ("of another cluster", after)}).changes
+    found = [(change.manager, [write.revision for write in change.writes]) for change in changes]
+    assert found == [(ARGO, [before, after]), ("runbook", [reverted])]
+
+
 def test_a_revert_that_only_removes_fields_is_known_by_its_mark(log):
     log.write(PRICES, ARGO)
     settle(log)
