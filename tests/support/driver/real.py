@@ -199,9 +199,9 @@ class RealDriver(LabDriver):
             assert not any(said := list(wrong)), said
 
     def left(self) -> dict[str, str]:
-        """By host, what there is of runbook on its disk, and the manifests. The records of forks always stay."""
+        """By host, what there is of runbook on its disk, and the manifests. The records of forks and reverts stay."""
         text = (
-            f"find /var/lib -maxdepth 2 -path '{RUN}?*' ! -name forks | sort; "
+            f"find /var/lib -maxdepth 2 -path '{RUN}?*' ! -name forks ! -name reverts | sort; "
             "ls -dA /var/lib/etcd/.* /var/lib/etcd/* 2> /dev/null; sha256sum /etc/kubernetes/manifests/*"
         )
         return {h.name: self.lab.exec(h.name, ["sh", "-c", text]).stdout for h in self.lab.hosts if not h.worker}

@@ -115,12 +115,13 @@ class Witness(Driver):
     def tree(self) -> set[str]:
         """Every file of the places that a run may touch, with its host, type, mode and owner; the manifests' contents.
 
-        A set, so that a failed comparison lists what differs. The records of forks are left out, and so is the
-        workspace itself, because they stay after `finish`.
+        A set, so that a failed comparison lists what differs. The records of forks and reverts are left out, and so
+        is the workspace itself, because they stay after `finish`.
         """
         text = (
             "cd / && find etc/kubernetes var/lib -xdev \\( -path var/lib/etcd/member -o -path var/lib/etcd-wal "
             "-o -path var/lib/etcd-runbook/forks -o -path var/lib/kubelet -o -path 'var/lib/runbook-lab*' \\) -prune "
+            "-o -path var/lib/etcd-runbook/reverts -prune "
             "-o ! -path var/lib/etcd-runbook -printf '%y %m %u %p\\n' | sort;"
             "sha256sum etc/kubernetes/manifests/*"
         )
