@@ -222,11 +222,18 @@ class SshHosts:
         """Carry out one host's actions in order, up to the first that fails."""
         name = link.address.name
         last_success = Result(0)
+        needless: set[int] = set()
         for index, action in enumerate(actions):
+            if index in needless:
+                continue
             action_key = remote_script.require_valid_key(f"{key}.{index}")
             call.notify(name, partial(recorder.record_start, name, action_key, action))
             link.on_lost = partial(self._report_lost, call, recorder, name, action_key)
-            result = self._run_action(link, action, action_key, call)
+            filled = _fill(link, action)
+            if isinstance(filled, Upload) and filled.needless_if_empty and filled.content == b"":
+                needless = set(range(index, index + filled.needless_if_empty))
+                filled = Result(0)
+            result = filled if isinstance(filled, Result) else self._run_action(link, filled, action_key, call)
             is_optional = isinstance(action, Command) and action.optional
             if not call.stop.is_set() and (result.err or not is_optional):
                 result = disk_faults.with_disk_cause(link, self._targets[name], result)
@@ -245,10 +252,7 @@ class SshHosts:
 
     def _run_action(self, link: Link, action: Action, key: str, call: ParallelCall) -> Result:
         if isinstance(action, Upload):
-            filled_action = fill_upload(action, lambda command: remote_command.ask(link, [command])[0])
-            if isinstance(filled_action, Result):
-                return filled_action
-            result = self._upload(link, filled_action, key, call)
+            result = self._upload(link, action, key, call)
         elif action.skips_wrapper or not action.changes:
             return remote_command.run_bare(link, with_scaled_limit(action, link.address.command_timeout))
         else:
@@ -424,6 +428,13 @@ def _work_on_host[T](
     finally:
         link.deadline = float("inf")
         link.lock.release()
+
+
+def _fill(link: Link, action: Action) -> Action | Result:
+    """Return the action, with its content if the host itself prints that; or else the failure."""
+    if isinstance(action, Command):
+        return action
+    return fill_upload(action, lambda command: remote_command.ask(link, [command])[0])
 
 
 def connect(targets: Sequence[Target], claim: Claim) -> SshHosts:

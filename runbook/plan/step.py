@@ -188,6 +188,8 @@ class Upload:
     """A pure function that makes the file of that output. It raises ParseError to fail the step."""
     secret: bool = False
     """The content has keys, so it is never part of a command."""
+    needless_if_empty: int = field(default=0, compare=False, repr=False)
+    """If the file is empty, so many actions from this one on would have no effect, and a host may be spared them."""
 
 
 Action = Command | Upload

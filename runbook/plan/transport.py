@@ -78,7 +78,8 @@ class Hosts(Protocol):
         """Carry out each host's actions in order, stopping at that host's first failure.
 
         ``key`` is unique for the attempt; the n-th action of a host has the key ``<key>.<n>``. Returns each host's
-        first failing result, else its last; hosts without actions get ``Result(0)``.
+        first failing result, else its last; hosts without actions get ``Result(0)``. Actions that an upload
+        shows to be needless may be left out.
 
         A changing command runs detached through the wrapper on the host, under the run's flock, and leaves intent,
         output and exit code in ``<run_dir>/commands/<key>.{intent,out,err,rc}``. If the connection dies, the call

@@ -59,7 +59,7 @@ class _RemovalStep(steps.ObjectStep, base=True):
 
         name = f"{self.purpose}-undo"
         work_list = steps.upload_work_list(target, self.purpose, format_creations, name)
-        changes = (
+        changes: Iterator[Sequence[Action]] = (
             steps.apply_changes(target, self.purpose, find_changes, optional=True, name=name)
             for find_changes in (find_links, find_managers)
         )

@@ -55,12 +55,12 @@ def upload_work_list(
 
 def apply_changes(
     target: Target, purpose: Purpose, find_changes: ChangeFinder, *, optional: bool = False, name: str = ""
-) -> list[Action]:
+) -> tuple[Upload, Command]:
     """Return the actions that look at the cluster, and send the changes that are still needed."""
     work_list = upload_work_list(
         target, purpose, lambda cluster_state: "".join(change.line for change in find_changes(cluster_state)), name
     )
-    return [work_list, change_objects(target, work_list.dest, optional=optional)]
+    return work_list, change_objects(target, work_list.dest, optional=optional)
 
 
 def change_objects(target: Target, work_list: str, *, optional: bool) -> Command:
@@ -257,15 +257,10 @@ class UpdateObjects(ObjectStep, id="UpdateObjects"):
             source_command=cluster_objects.look_at_updates(target, parcel.REVERT),
             transform=partial(updates.format_helm_work, partial=cluster_objects.is_partial(target.plan)),
         )
-        return [
-            _update(target, parcel.REVERT, ""),
-            *retry,
-            *retry,
-            revisions,
-            create_objects(target, revisions.dest),
-            *retry,
-            self.create_marker(target),
-        ]
+        work_list, update = retry
+        rest: list[Action] = [update, *retry, revisions, create_objects(target, revisions.dest), *retry]
+        first_list = replace(work_list, transform=updates.format_first_work, needless_if_empty=1 + len(rest))
+        return [_update(target, parcel.REVERT, ""), first_list, *rest, self.create_marker(target)]
 
     def done(self, target: Target) -> Probe:
         if cluster_objects.is_partial(target.plan):
@@ -367,10 +362,8 @@ class RestoreManagers(ObjectStep, id="RestoreManagers"):
     purpose = Purpose.MANAGERS
 
     def do(self, target: Target) -> Sequence[Action]:
-        return [
-            *apply_changes(target, Purpose.MANAGERS, managers.restore_changes, optional=True),
-            self.create_marker(target),
-        ]
+        work_list, change = apply_changes(target, Purpose.MANAGERS, managers.restore_changes, optional=True)
+        return [replace(work_list, needless_if_empty=2), change, self.create_marker(target)]
 
 
 class CreateLimits(CreateBase, id="CreateLimits"):

@@ -204,6 +204,11 @@ def format_work(look: str) -> str:
     return "".join(_format_lines(REVERT, update, update.renewal.request) for update in pending)
 
 
+def format_first_work(look: str) -> str:
+    """Return the same list, which is empty only if the run has recorded every update."""
+    return format_work(look) or ("\n" if parse_updates(look.split("\n")) else "")
+
+
 def format_helm_work(look: str, *, partial: bool) -> str:
     """Return the list for ``create.sh``, with the new revision of each release whose objects are all reverted."""
     open_updates = parse_updates(look.split("\n"))

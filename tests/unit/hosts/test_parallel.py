@@ -14,7 +14,7 @@ from runbook.hosts.connection import Link
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.parallel import SshHosts, connect
 from runbook.plan.plan import Node, RestorePlan, Snapshot
-from runbook.plan.step import Action, Command, Result, RunInputs, Target
+from runbook.plan.step import Action, Command, Result, RunInputs, Target, Upload
 from runbook.plan.transport import Claim
 from runbook.plan.trouble import HostFailure
 from tests.support.golden import golden
@@ -219,3 +219,23 @@ def test_a_kept_link_keeps_the_user_that_was_chosen_for_it(monkeypatch: pytest.M
     assert connection.link_to(without_user) is link
     assert link.address.user == "ops"
     assert link.address.uses_sudo
+
+
+@pytest.mark.parametrize(
+    ("printed", "numbers"),
+    [pytest.param("", [2], id="an empty list"), pytest.param("work", [0, 1, 2], id="a list with work")],
+)
+def test_an_empty_upload_spares_the_host_the_needless_actions(
+    monkeypatch: pytest.MonkeyPatch, printed: str, numbers: list[int]
+) -> None:
+    keys = []
+
+    def run_action(self: SshHosts, link: Link, action: Action, key: str, call: object) -> Result:
+        keys.append(key)
+        return Result(0)
+
+    monkeypatch.setattr(remote_command, "ask", lambda *_: [Result(0, printed)])
+    monkeypatch.setattr(SshHosts, "_run_action", run_action)
+    upload = Upload("/list", "", source_command=Command(("look",), changes=False), needless_if_empty=2)
+    assert build_hosts("m1").act({"m1": [upload, SHOULD_RUN, SHOULD_RUN]}, "step", Quiet())["m1"].ok
+    assert keys == [f"step.{number}" for number in numbers]

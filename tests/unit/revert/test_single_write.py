@@ -182,3 +182,13 @@ def test_a_rollback_looks_for_the_managers_again(run_dir):
     (work := run_dir / "work").touch()
     assert run(cluster_objects.UPDATE, run_dir, parcel.PUT_BACK, work, "false").returncode == 0
     assert looks_for_managers(run_dir)
+
+
+@pytest.mark.parametrize(
+    ("answer", "is_empty"),
+    [pytest.param(ANSWER, True, id="all is recorded"), pytest.param("", False, id="a Helm revision may still be due")],
+)
+def test_the_further_attempts_are_needless_only_if_every_update_is_recorded(run_dir, answer, is_empty):
+    send_updates(run_dir, answer)
+    look = run(cluster_objects.LOOK_UPDATES, run_dir, parcel.REVERT, "1", "sh", "-c", f"echo '{json.dumps(GOOD)}'")
+    assert (updates.format_first_work(look.stdout) == "") == is_empty
