@@ -42,6 +42,7 @@ EDIT_SETTINGS = (
     f"| kubectl {ADMIN} replace -f- '-ojsonpath={{.metadata.resourceVersion}}'"
 )
 """Prints the number of its change."""
+FIRST_REVISION = "{.metadata.resourceVersion}{.items[0].metadata.resourceVersion}"
 BY_HAND = "ssh, get and replace"
 
 
@@ -54,6 +55,13 @@ def make_manifests(rng: random.Random, count: int) -> list[str]:
         data = {"value" if number % 5 else f"value-{number}": rng.randbytes(1000).hex()}
         made.append(json.dumps({"apiVersion": "v1", "kind": kind, "metadata": meta, "data": data}))
     return made
+
+
+def make_idle_deployment(name: str) -> str:
+    template = {"metadata": {"labels": {"app": name}}, "spec": {"containers": [{"name": "web", "image": "web:1"}]}}
+    spec = {"paused": True, "selector": {"matchLabels": {"app": name}}, "template": template}
+    meta = {"namespace": "big", "name": name}
+    return json.dumps({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": meta, "spec": spec})
 
 
 @contextlib.contextmanager
@@ -172,10 +180,34 @@ def prepare_small_revert(bench: Bench, shell: Shell, _: int) -> Iterator[Trial]:
         yield Trial({BY_HAND: replace_by_hand, OURS: revert}, in_order=True)
 
 
+def prepare_removal(bench: Bench, shell: Shell, size: int) -> Iterator[Trial]:
+    """The mistake is the `kubectl apply` that is measured. As many Deployments could refer to its objects."""
+    rng = random.Random(bench.seed)  # noqa: S311
+    with open_cluster(bench, "new") as lab:
+        create_quickly(lab, [make_idle_deployment(f"web-{number}") for number in range(size)])
+        changes: list[str] = []
+
+        def create() -> Cost:
+            # A revert would keep objects that have the names of deleted ones.
+            manifests = "\n".join(make_manifests(rng, size)).replace('"object-', f'"round-{len(changes)}-')
+            words = (*APPLY, f"--field-manager=pipeline-{len(changes)}", "-f-", f"-ojsonpath={FIRST_REVISION}")
+            return measure_call(lambda: changes.append(kubectl(lab, *words, input=manifests)))
+
+        def revert() -> Cost:
+            assert read_content(lab).count("Apply") == size
+            kept = (f"--keep={earlier}" for earlier in range(2, int(changes[-1])))  # they are near in time
+            cost = measure_runbook(lab, shell.home, "revert", "--change", changes[-1], *kept)
+            assert not read_content(lab)
+            return cost
+
+        yield Trial({"kubectl apply": create, OURS: revert}, in_order=True)
+
+
 MEMORY = Goal("memory", 286)
 """300 MB."""
 ROWS = (
     Row("revert-one", prepare_small_revert, 0, "one ConfigMap, three control planes", [Goal("seconds", 8, BY_HAND)]),
     Row("revert", prepare_revert, 2000, "overwritten objects", [Goal("seconds", 1.0, "kubectl replace"), MEMORY]),
     Row("undelete", prepare_undelete, 5000, "deleted objects", [Goal("seconds", 1.0, "kubectl apply"), MEMORY]),
+    Row("revert-new", prepare_removal, 200, "new objects that `revert --change` deletes"),
 )
