@@ -122,9 +122,10 @@ def _plain_commands(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture(autouse=True)
-def _no_wait_for_the_disk(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A run flushes each line of its journal, but no test cuts this machine's power."""
-    monkeypatch.setattr(os, "fsync", os.fstat)
+def _no_wait_for_the_disk(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A run flushes each line of its journal, but only tests with the marker `lab` cut the power of a disk."""
+    if not request.node.get_closest_marker("lab"):
+        monkeypatch.setattr(os, "fsync", os.fstat)
 
 
 @pytest.fixture(autouse=True)
