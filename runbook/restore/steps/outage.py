@@ -52,12 +52,12 @@ class StopApiServers(Step, id="StopApiServers"):
     """
 
     short_title = "Stop API servers and controllers"
-    changes_short = "3 manifests are removed"
+    changes_short = "their manifests go"
     undo_short = "start them again"
     phase = Phase.OUTAGE
     service = API_SERVER
     effects = (Effect.BEGINS_OUTAGE,)
-    state_when_done = "the controllers and the API server were stopped; etcd is unchanged and has the {kept} data"
+    state_when_done = "the controllers and the API server were stopped; etcd still has the {kept} data"
     state_when_done_for_single_role = "the controllers and the API server were stopped"
     doing_text = "runbook was stopping the API server and the controllers"
     undoing_text = "runbook was starting the API server and the controllers with the {kept} data"
