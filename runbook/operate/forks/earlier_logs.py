@@ -14,6 +14,7 @@ from typing import Any
 from urllib.parse import quote
 
 from runbook.base.errors import Refused
+from runbook.base.text import listed
 from runbook.hosts.connecting import enter_lab
 from runbook.operate.forks.known import find_known_forks
 from runbook.operate.forks.replaced_data import ReplacedData, list_stored_bases, match_old_data
@@ -91,7 +92,11 @@ class LogSearch:
         with _refusing_local_errors():
             disks = self.stack.enter_context(open_host_disks(self._members, SSH_WINDOW_SIZE))
         logs = self._read_logs(disks, allows_window=allows_window)
-        reverted_writes = find_reverted_writes(self.plan, disks)
+        reverted_writes, unread_hosts = find_reverted_writes(self.plan, disks)
+        if unread_hosts:
+            self.problems.append(
+                f"No answer from {listed(unread_hosts)}, so a revert from there may show as another writer's."
+            )
         for disk in disks:
             disk.release_link()
         return [replace(log, reverted_writes=reverted_writes) for log in logs]

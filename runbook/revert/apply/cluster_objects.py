@@ -21,11 +21,16 @@ from runbook.revert.parcel.item import NAMESPACE, ObjectId, ParcelItem, id_of
 from runbook.snapshots.etcd_files.objects.cleaning import field_at
 from runbook.snapshots.etcd_files.objects.decoding import Json
 
-LOOK, CREATE, CHANGE = (load(__file__, name, f"undelete.{name}") for name in ("LOOK", "CREATE", "CHANGE"))
-UPDATE, LOOK_UPDATES = (
-    Script(f"undelete.{name}", load(__file__, "UPDATE_RECORDS") + load(__file__, name))
-    for name in ("UPDATE", "LOOK_UPDATES")
-)
+
+def _load_with(name: str, *functions: str) -> Script:
+    return Script(f"undelete.{name}", "".join(load(__file__, file) for file in (*functions, name)))
+
+
+LOOK = _load_with("LOOK")
+CHANGE = _load_with("CHANGE")
+CREATE = _load_with("CREATE", "KEEP_RECORD")
+UPDATE = _load_with("UPDATE", "KEEP_RECORD", "UPDATE_RECORDS")
+LOOK_UPDATES = _load_with("LOOK_UPDATES", "UPDATE_RECORDS")
 Ask = Callable[[Command], Result]
 _WITH_GROUP = ("apiextensions.k8s.io", "apiregistration.k8s.io")
 _PAGE_BYTES = 4 << 20

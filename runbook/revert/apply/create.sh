@@ -4,7 +4,9 @@
 # which a failure is tried again, and kubectl. A line of the list has a wave, an object's word and its form. A wave that
 # ends with ? may leave objects behind. Further words in the line are objects without which this one is not created. The
 # waves `ready` and `bound` create nothing: they have pods or claims to wait for, each with further seconds.
+# shellcheck disable=SC2016 # the dollar signs are awk's
 : from commit_file.sh commit_file
+: from keep_record.sh keep_record
 : from must.sh must no_answer
 
 run_dir=$1
@@ -27,6 +29,7 @@ done
 gzip -dc objects.gz 2>/dev/null |
   awk -F '\t' '$0 == "end" { whole = 1; exit } $1 == "needs" { print $2 FS $3 } END { exit !whole }' >needs ||
   no_answer "reading $PWD/objects.gz"
+creators=$(awk -F '\t' 'sub(/^creator:/, "", $1) && !seen[$1]++ { print $1 }' needs) || exit
 { must cut -f 1 created; must cut -f 2 "$list"; } | must sort -u >wanted
 # kubectl writes a line in pieces, and several of them append to one file.
 append() {
@@ -72,11 +75,27 @@ without() {
     BEGIN { while ((getline <"created") > 0) uid[$1] = $2; while ((getline <sent) > 0) delete uid[$1] }
     $1 == tag && ($2 in uid) { print $2 "\t" uid[$2] }' needs
 }
+# Creates the objects in `open`. One that has a creator gets that field manager at once, and needs no second write.
+create() {
+  [ -s open ] || return 0
+  mv open to_create || exit
+  for manager in runbook $creators; do
+    awk -F '\t' -v manager="$manager" '
+      FILENAME == "needs" { if (sub(/^creator:/, "", $1)) creator[$2] = $1; next }
+      (($1 in creator) ? creator[$1] : "runbook") == manager' needs to_create >open || exit
+    send body created "$@" create --validate=false "--field-manager=$manager"
+  done
+}
+keep_creations() {
+  [ -n "$creators" ] || return 0
+  must awk -F '\t' '{ print $2 FS 0 }' created >creations.part
+  keep_record "$run_dir" creations.part .created.revisions || exit
+}
 seconds() { cut -d . -f 1 /proc/uptime; }
 attempt() {
   : >refusals
   missing >open || exit
-  send body created "$@" create --validate=false --field-manager=runbook
+  create "$@"
   missing >open || exit
   if [ -s open ]; then # somebody else may have been faster
     tag=body lane=0 lanes=1
@@ -88,9 +107,10 @@ attempt() {
       missing | grep '^v1/Service/' | while IFS=$tab read -r word _; do
         ! grep -q -F "Service \"${word##*/}\" is invalid" refusals || printf '%s\t%s\n' "$word" "$form"
       done >open
-      send body created "$@" create --validate=false --field-manager=runbook
+      create "$@"
     done
   fi
+  keep_creations
   without status >open || exit
   send status done.status "$@" replace --subresource=status --validate=false --field-manager=runbook
   { missing && { [ ! -s open ] || without status; }; } >left || exit

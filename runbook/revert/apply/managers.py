@@ -25,15 +25,18 @@ _RARE_BELOW = 10
 """Below so many objects of one shape, the start of kubectl costs more than reading them."""
 
 
-def is_edited_by_others(live: LiveObject) -> bool:
+def is_edited_by_others(item: ParcelItem, live: LiveObject) -> bool:
     """Return True if somebody has written an object's content since a run has created it.
 
-    The API server gives a manager a time whenever that manager changes a field. The restored managers have none.
+    The API server gives a manager a time whenever that manager changes a field. The restored managers have none,
+    and an item's creator has the time of the creation.
     """
     for entry in live.get("metadata.managedFields") or ():
         is_own = (entry.get("manager"), entry.get("operation")) in _RUN_MANAGERS and not entry.get("subresource")
+        is_creator = (entry.get("manager"), entry.get("operation")) == (item.creator, "Update")
+        is_creation = is_creator and entry.get("time", "") <= live.get("metadata.creationTimestamp")
         is_automatic = entry.get("manager") in KUBERNETES_MANAGERS or set(entry.get("fieldsV1", ())) == {"f:status"}
-        if entry.get("time") and not (is_own or is_automatic or entry.get("subresource") == "status"):
+        if entry.get("time") and not (is_own or is_creation or is_automatic or entry.get("subresource") == "status"):
             return True
     return False
 

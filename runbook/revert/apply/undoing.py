@@ -70,7 +70,7 @@ def _find_edited(view: ClusterObjects) -> Iterator[LiveObject]:
     """Yield this run's objects that have somebody's later work. A controller's parts, such as pods, have none."""
     for item in view.items:
         live = view.find_created(item)
-        if live and not item.part and view.find_lasting(live.id) and is_edited_by_others(live):
+        if live and not item.part and view.find_lasting(live.id) and is_edited_by_others(item, live):
             yield live
 
 

@@ -5,11 +5,12 @@
 # look at the objects shows what is left. An update that waits for a successor is sent only from a list of work.
 # A list of work also has a `patch` for each object, which is sent if the object has been written since the look.
 # The first attempt sends an object's single write, if the parcel has one. That leaves no mark on the object, so only
-# the record shows whose write it was. `revert.tried` has the objects whose record a crash may have cost.
+# the record shows whose write it was. `revert.tried` has the objects whose record a crash may have cost, and the
+# resourceVersion that each had.
 # Custom resources have the wave 5; see order.py.
 # shellcheck disable=SC2016 # the dollar signs are awk's
 : from update_records.sh records
-: from commit_file.sh commit_file
+: from keep_record.sh keep_record
 : from must.sh must
 
 run_dir=$1
@@ -64,7 +65,8 @@ replace_each() {
     [ -z "$answer" ] || printf '%s\t%s\tend\tinside\n' "$word" "$(printf '%s' "$answer" | tr -d '\n\t')"
   done
 }
-# With -o, `kubectl apply` prints only at its end, and prints nothing after any refusal. So these use --template.
+# With -o, `kubectl apply` prints only at its end, and prints nothing after any refusal. So it gets only --template, which
+# kubectl accepts but does not document. Without its output, a rollback would name these objects and leave them alone.
 send_single_writes() {
   answered='{{.kind}}/{{with .metadata}}{{or .namespace ""}}/{{.name}}/{{.uid}}{{"\t"}}{{.resourceVersion}}{{end}}'
   answered=--template=$answered'{{"\tend\tinside\n"}}'
@@ -72,23 +74,19 @@ send_single_writes() {
     manager=${batch#*:}
     echo >>revert.tried || exit # a power cut may have torn the last line
     awk -F '\t' -v wave="$wave" -v batch="$batch" '
-      $1 == wave && $6 == batch { print $3 >>"revert.tried"; print (batch ~ /^raw:/ ? $3 FS $4 FS : "") $5 }
+      $1 == wave && $6 == batch { print $3 FS $7 >>"revert.tried"; print (batch ~ /^raw:/ ? $3 FS $4 FS : "") $5 }
     ' update.open >update.wave && sync -d -- revert.tried . || exit
     case $batch in
       apply:*) send once 100 "$@" apply --server-side --force-conflicts --validate=false "--field-manager=$manager" "$answered" ;;
-      replace:*) send once 100 "$@" replace --validate=false "--field-manager=$manager" "$answered" ;;
+      replace:*) send once 100 "$@" replace --validate=false "--field-manager=$manager" -o go-template "$answered" ;;
       raw:*) send once 2 replace_each "$@" replace ;;
     esac
   done
   manager=runbook
 }
-# `runbook history` reads this record of the UIDs and the revisions, so it outlasts the run's directory.
 keep_revisions() {
-  kept=${run_dir%/*}/reverts
-  mkdir -p -- "$kept" || exit
   records revert | must awk -F '\t' '$2 ~ /^[0-9]+$/ { sub(/.*\//, "", $1); print $1 FS $2 }' >revisions.part
-  commit_file ./revisions.part "$kept/${run_dir##*/}.revisions" || exit
-  find "$kept" -name '*.revisions' -mtime +90 -delete 2>/dev/null || :
+  keep_record "$run_dir" revisions.part .revisions || exit
 }
 # shellcheck disable=SC2317,SC2329 # send calls it
 patch_each() {
@@ -125,9 +123,9 @@ await_definitions() {
 records "$tag" | must cut -f 1 >update.done
 if [ -n "$list" ]; then must cat -- "$list"; else must gzip -dc objects.gz; fi | awk -F '\t' -v tag="$tag" '
   BEGIN { while ((getline <"update.done") > 0) done[$1] }
-  $1 == "once" { single = $2; batch = $3 ":" $4; body = $5 }
+  $1 == "once" { single = $2; batch = $3 ":" $4; body = $5; version = $6 }
   $1 != tag || ($2 in done) || $7 != "" { next }
-  $2 == single { print $3 FS FS $2 FS $6 FS body FS batch; next }
+  $2 == single { print $3 FS FS $2 FS $6 FS body FS batch FS version; next }
   { print $3 FS $5 FS $2 FS $6 FS $4 }' >update.open || exit
 for wave in $(must cut -f 1 update.open | must uniq); do
   [ "$wave" != 5 ] || await_definitions

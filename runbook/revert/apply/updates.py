@@ -156,7 +156,7 @@ def parse_updates(lines: Iterable[str]) -> list[Update]:
             elif tag == "written":
                 written[fields[0]] = json.loads(fields[1])
             elif tag == "tried":
-                tried.update(fields)
+                tried.update(fields[:1])
             elif tag == "created":
                 created.add(fields[0])
             elif tag == "live":

@@ -105,7 +105,10 @@ class WriteEvidence(NamedTuple):
 
 
 class Witness:
-    """Examines the writes of one log. ``reverted_writes`` are runbook's, by their UIDs and revisions."""
+    """Examines the writes of one log. ``reverted_writes`` are runbook's, by their UIDs and revisions.
+
+    The revision 0 stands for an object's creation.
+    """
 
     def __init__(self, read_value: ReadValue, reverted_writes: Container[tuple[str, int]] = ()) -> None:
         self._reverted_writes = reverted_writes
@@ -144,7 +147,7 @@ class Witness:
         is_in_run = any(manager.name == RUNBOOK_MANAGER for manager in metadata.managers)
         if is_in_run and writer.name == "kubectl" and not writer.subresource:
             writer = writer._replace(name=RUNBOOK_MANAGER)  # a run uses `kubectl apply set-last-applied`
-        if (metadata.uid, event.revision) in self._reverted_writes:
+        if (metadata.uid, 0 if event.verb == "create" else event.revision) in self._reverted_writes:
             writer = FieldManager(RUNBOOK_MANAGER, writer.time, "")
         if find_tool(writer.name) == PULUMI:
             writer = writer._replace(name="pulumi-kubernetes")  # each object's manager has a random suffix

@@ -9,6 +9,7 @@ from runbook.base.text import list_briefly
 from runbook.revert.deletions import selection
 from runbook.revert.deletions.deletion import Deletion, DeletionMetadata
 from runbook.revert.merge import marks
+from runbook.revert.merge.single_write import MAX_BATCHES, find_creator
 from runbook.revert.parcel import helm, roles, rollouts
 from runbook.revert.parcel.item import (
     CLAIM,
@@ -99,6 +100,7 @@ class ParcelBuilder:
         self._packed: dict[bytes, ParcelItem] = {}
         self._noted: dict[str, set[str]] = defaultdict(set)
         self._limited: dict[bytes, Index] = {}
+        self._batches: set[tuple[int, str]] = set()
 
     def foresee(self, entries: Iterable[tuple[Deletion, Collection[bytes]]]) -> None:
         """Take note of all that will be added: one entry's LimitRange may refuse the claims and pods of another."""
@@ -257,9 +259,19 @@ class ParcelBuilder:
             cleaning.strip(body, [_LABELS])
         versions = metadata.status_apart.get(kind, {})
         has_status_subresource = versions.get(item.api_version.rpartition("/")[2], any(versions.values()))
-        self.packer.add(item, dict(_forms(item, body)), body.get("status") if has_status_subresource else None, applied)
+        status = body.get("status") if has_status_subresource else None
+        if item.managers and not (item.owners or item.additions or applied or status):  # each needs a further write
+            item.creator = self._choose_creator(item, find_creator(body, entries))
+        self.packer.add(item, dict(_forms(item, body)), status, applied)
         self._packed[key] = item
         return item
+
+    def _choose_creator(self, item: ParcelItem, creator: str) -> str:
+        """Return the creator, unless that would start one kubectl too many."""
+        batch = (item.wave, creator)
+        if creator and len(self._batches) < MAX_BATCHES:
+            self._batches.add(batch)
+        return creator if batch in self._batches else ""
 
 
 def _new_item(key: bytes, body: Json) -> ParcelItem:

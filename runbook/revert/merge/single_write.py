@@ -1,4 +1,4 @@
-"""Find the one request that reverts an object and also gives its fields back to their earlier manager. Pure.
+"""Find the one request that reverts or creates an object, and also gives its fields back to their manager. Pure.
 
 The API server gives each added or changed field to the request's manager. So one request is enough if all those fields
 had the same manager. Whenever the result of that request is in doubt, there is none, and the object is written twice.
@@ -18,6 +18,8 @@ from runbook.snapshots.etcd_files.objects.decoding import Json
 APPLY, REPLACE = "apply", "replace"
 RAW = "raw"
 """A replacement with a last applied configuration, which `kubectl replace` leaves alone only with --raw."""
+MAX_BATCHES = 20
+"""Each manager needs a kubectl of its own, and so does each raw request. Beyond these, second writes are cheaper."""
 _PLAIN_NAME = re.compile(r"\w[\w.-]*", re.ASCII)
 """Such a manager needs no quoting, in a script or in a URL."""
 _ATOMIC_MAP = re.compile(r"f:(selector|\w+Selector|\w+Ref)")
@@ -49,6 +51,35 @@ def find_single_write(wanted: Json, request: Json, now: Json) -> SingleWrite | N
         return None
 
 
+def find_creator(body: Json, entries: list[Json]) -> str:
+    """Return the manager under whose name a creation of ``body`` gives it these ``entries`` again; "" if none does.
+
+    A creation always makes a manager with `Update`. An apply could overwrite an object that somebody has just created.
+    """
+    if len(entries) != 1 or entries[0].get("operation") != "Update" or not _can_write_as(entries[0], body):
+        return ""
+    fields = {name: value for name, value in _select_fields(body).items() if name not in ("apiVersion", "kind")}
+    fields["metadata"] = {
+        name: value for name, value in fields["metadata"].items() if name not in ("namespace", "name")
+    }
+    try:
+        _require_listed(
+            ABSENT,
+            {name: value for name, value in fields.items() if value},
+            entries[0].get("fieldsV1") or None,
+            may_remove=False,
+        )
+    except _Doubt:
+        return ""
+    return str(entries[0]["manager"])
+
+
+def _can_write_as(entry: Json, body: Json) -> bool:
+    manager = str(entry.get("manager") or "")
+    is_usable = bool(_PLAIN_NAME.fullmatch(manager)) and manager != marks.RUNBOOK_MANAGER
+    return is_usable and not entry.get("subresource") and entry.get("apiVersion") == body["apiVersion"]
+
+
 def _build_write(wanted: Json, request: Json, now: Json) -> SingleWrite:
     old, new = _select_fields(now), _select_fields(request)
     writers = [
@@ -60,7 +91,7 @@ def _build_write(wanted: Json, request: Json, now: Json) -> SingleWrite:
         raise _Doubt
     entry, written = writers[0]
     manager = str(entry.get("manager"))
-    if entry.get("subresource") or entry.get("apiVersion") != now["apiVersion"] or not _PLAIN_NAME.fullmatch(manager):
+    if not _can_write_as(entry, now):
         raise _Doubt
     entries = [one for one in request["metadata"]["managedFields"] if one.get("manager") != marks.RUNBOOK_MANAGER]
     if not any(map(list_members, entries)):  # the API server records no manager for an object that has none

@@ -15,7 +15,7 @@ from runbook.revert.deletions.selection import read_or_empty
 from runbook.revert.merge import content, erasure, marks
 from runbook.revert.merge.kept_fields import describe_kept_fields
 from runbook.revert.merge.merging import format_path
-from runbook.revert.merge.single_write import RAW, SingleWrite, find_single_write
+from runbook.revert.merge.single_write import MAX_BATCHES, RAW, SingleWrite, find_single_write
 from runbook.revert.mistakes.created_objects import describe_new_objects
 from runbook.revert.mistakes.helm_revert import revert_releases
 from runbook.revert.mistakes.mistaken_revisions import MistakenRevisions
@@ -33,9 +33,6 @@ from runbook.snapshots.etcd_files.objects.decoding import Json
 from runbook.snapshots.etcd_files.objects.encryption import EncryptionKey
 from runbook.snapshots.etcd_files.objects.index import label
 from runbook.snapshots.etcd_files.objects.order import wave_of
-
-_MAX_BATCHES = 20
-"""Each manager needs a kubectl of its own, and so does each raw request. Beyond these, second writes are cheaper."""
 
 
 def build_parcel(
@@ -101,7 +98,7 @@ def _choose_single_write(key: bytes, versions: Versions, batches: set[object]) -
     if not write:
         return None
     batch = key if write.verb == RAW else (wave_of(kind_of(key)), write.verb, write.manager)
-    if len(batches) < _MAX_BATCHES:
+    if len(batches) < MAX_BATCHES:
         batches.add(batch)
     return write if batch in batches else None
 

@@ -122,6 +122,8 @@ class ParcelItem:
     """The digest of those that Kubernetes does not write."""
     managers: str = ""
     """The name under which the parcel has its field managers."""
+    creator: str = ""
+    """Its only field manager, if the run creates it under that name."""
     part: bool = False
     """It is created only together with its controller, which adopts it."""
     left_out: str = ""

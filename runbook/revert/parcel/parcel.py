@@ -7,7 +7,7 @@ It is compressed text. Each line has a tag and further fields, separated by tabs
     scope   PURPOSE   DEPTH  KINDS  NS    what that look lists
     fields  PURPOSES  NAME   JSON         field managers, which items share
     named   PURPOSES  KIND   JSON         an object that those looks read by its name
-    needs   TAG       WORD                this object has a line with that tag
+    needs   TAG       WORD                this object has a line with that tag, or the `creator:` in the tag
     end                                   of the index; a look unpacks no further
     note    JSON                          what the responder must know
     body    WORD      FORM   JSON         the object to create
@@ -16,7 +16,7 @@ It is compressed text. Each line has a tag and further fields, separated by tabs
 
 A revert adds the following. Each object that it updates has a line for the update, and then one for its undo:
 
-    once      WORD  VERB  MANAGER  JSON          if there is one, a request that needs no second write
+    once      WORD  VERB  MANAGER  JSON  VERSION if any, a request that needs no second write, and its resourceVersion
     revert    WORD  WAVE  JSON  APPLIED  PATH    the request
     put-back  WORD  WAVE  JSON  APPLIED  PATH    the version that it replaces
     summary   JSON                               the counts and the hazards; see ``comparison.summary``
@@ -98,6 +98,8 @@ class Packer:
         self.items[item.id] = item
         for form, body in forms.items():
             self._write_line("body", item.script_name, form, compact_json(body))
+        if item.creator:
+            self._needs.append(f"needs\tcreator:{item.creator}\t{item.script_name}")
         if applied:
             self._write_line("applied", item.script_name, compact_json(applied))
             self._needs.append(f"needs\tapplied\t{item.script_name}")
@@ -129,7 +131,7 @@ class Packer:
         word = "/".join((item.id.kind.partition(".")[0], item.id.namespace, item.id.name, item.uid))
         if single_write:
             verb, manager, body = single_write
-            self._write_line("once", word, verb, manager, compact_json(body))
+            self._write_line("once", word, verb, manager, compact_json(body), body["metadata"]["resourceVersion"])
         for tag, (body, path) in ((REVERT, request), (PUT_BACK, replaced)):
             if applied := last_applied(body):
                 columns = (compact_json(with_last_applied(body, None)), compact_json(applied))

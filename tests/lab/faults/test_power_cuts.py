@@ -399,7 +399,10 @@ def undelete(h):
     replace_file(h.run / "objects.gz", gzip.compress(objects))
     replace_file(h.run / "list", b"1\ta\texact\n2\tb\texact\n")
     kubectl = ("sh", "-c", '{ cat; [ "$0" = create ] || echo b; } | sed "s/$/\tuid/"')
-    drafts = [h.run / name for name in ("needs", "wanted", "present", "open", "left", "refusals", "sending", "unsure")]
+    drafts = [
+        h.run / name
+        for name in ("needs", "wanted", "present", "open", "to_create", "left", "refusals", "sending", "unsure")
+    ]
     h.step(script("revert/apply/create"), h.run, "list", "0", *kubectl, scratch=drafts)
     h.has("a\tuid\nb\tuid", h.run / "created")
     h.has("b\tuid", h.run / "done.status")

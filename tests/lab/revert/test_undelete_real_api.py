@@ -177,3 +177,44 @@ def test_the_bundle_has_the_keys_that_the_host_has_lost(responder: LabDriver, mo
     finally:
         on(responder, "m1", f"mv {ENCRYPTION_CONFIG_PATH}.away {ENCRYPTION_CONFIG_PATH}")
     assert secret.get("secret/old")["data"] == {"a": "Yg=="}
+
+
+def test_an_object_with_one_manager_is_created_once_under_that_name(responder: LabDriver, cluster: Lab) -> None:
+    name = unique("once")
+    inside = partial(kubectl, cluster, "-n", name)
+
+    def write(manager, verb, kind, object_name, value="eA=="):
+        body = {"apiVersion": "v1", "kind": kind, "metadata": {"name": object_name, "labels": {"team": "yes"}}}
+        inside(*verb.split(), f"--field-manager={manager}", "-f-", input=json.dumps(body | {"data": {"a": value}}))
+
+    def read_state():
+        fields = "{.items[*].data}{.items[*].metadata.managedFields[*]['manager','operation','fieldsV1']}"
+        return inside("get", "cm,secrets", "-lteam", f"-ojsonpath={fields}")
+
+    kubectl(cluster, "create", "namespace", name)
+    write("helm", "create", "ConfigMap", "chart")
+    write("helm", "create", "Secret", "chart")
+    write("argocd-controller", "create", "ConfigMap", "synced")
+    write("flux", "apply --server-side", "ConfigMap", "applied")
+    before = read_state()
+    kubectl(cluster, "delete", "namespace", name)
+
+    undelete(responder, f"namespace/{name}")
+    assert read_state() == before
+    answer = responder.runbook("history", "-n", name, "--output=json", *responder.logins())
+    history = json.loads(answer.stdout)["changes"]
+    deletion = max(write["revision"] for write in history if write["verb"] == "delete")
+    writes = [write for write in history if write["revision"] > deletion]
+    names = [write["object"].rpartition("/")[2] for write in writes]
+    assert [names.count(one) for one in ("chart", "synced", "applied")] == [2, 1, 2]
+    creations = [write for write in writes if write["verb"] == "create"]
+    own = [write for write in creations if not write["object"].endswith(("/default", "/kube-root-ca.crt"))]
+    assert [write["change"] for write in own] == [own[0]["revision"]] * 5
+
+    write("helm", "replace", "ConfigMap", "chart", "edited")
+    refusal = responder.runbook("rollback", "--yes", code=3).stderr
+    assert f"configmap/{name}/chart" in refusal
+    assert f"secret/{name}/chart" not in refusal
+    inside("delete", "configmap", "chart")
+    responder.runbook("rollback", "--yes")
+    assert not kubectl(cluster, "get", "namespace", name, "--ignore-not-found")

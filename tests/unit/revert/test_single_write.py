@@ -1,16 +1,20 @@
 """Which objects a revert writes once, and what the run then knows about them."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
-from runbook.operate.forks.reverted_writes import REVERTED_WRITES
+from runbook.operate.forks.reverted_writes import REVERTED_WRITES, find_reverted_writes
+from runbook.plan.file import load as planfile
+from runbook.plan.step import Result
 from runbook.revert.apply import cluster_objects, updates
 from runbook.revert.apply.updates import UpdateState
 from runbook.revert.merge.content import revert_fields
-from runbook.revert.merge.single_write import APPLY, RAW, REPLACE, find_single_write
+from runbook.revert.merge.single_write import APPLY, RAW, REPLACE, find_creator, find_single_write
 from runbook.revert.parcel import parcel
 from runbook.revert.parcel.item import UPDATE, ParcelItem, id_of, with_last_applied
+from tests.unit.cli.test_history import PLAN
 from tests.unit.revert.test_scripts import CORE, fake_kubectl, run
 
 IDENTITY = {"namespace": "shop", "name": "prices", "uid": "the-uid", "resourceVersion": "7"}
@@ -167,7 +171,14 @@ def test_a_single_write_starts_one_kubectl_and_is_recorded(run_dir):
     assert run(REVERTED_WRITES, run_dir.parent).stdout == "the-uid\t8\n"
 
 
-@pytest.mark.parametrize("answer", [pytest.param("", id="no answer"), pytest.param(ANSWER[:27], id="half an answer")])
+@pytest.mark.parametrize(
+    "answer",
+    [
+        pytest.param("", id="no answer"),
+        pytest.param(ANSWER[:27], id="half an answer"),
+        pytest.param(ANSWER.replace("8", "7"), id="a webhook has put the mistake back"),
+    ],
+)
 def test_a_write_without_a_record_is_never_taken_for_the_runs_own(run_dir, answer):
     assert find_undo_state(run_dir, GOOD) is UpdateState.DONE, "nothing was sent yet"
     send_updates(run_dir, answer)
@@ -192,3 +203,29 @@ def test_the_further_attempts_are_needless_only_if_every_update_is_recorded(run_
     send_updates(run_dir, answer)
     look = run(cluster_objects.LOOK_UPDATES, run_dir, parcel.REVERT, "1", "sh", "-c", f"echo '{json.dumps(GOOD)}'")
     assert (updates.format_first_work(look.stdout) == "") == is_empty
+
+
+@pytest.mark.parametrize(
+    ("entries", "creator"),
+    [
+        pytest.param([manage("helm", "Update", name_fields("a", "b"))], "helm", id="one manager has all fields"),
+        pytest.param([manage("helm", "Update", name_fields("a"))], "", id="a field has no manager"),
+        pytest.param([manage("helm", "Update", name_fields("b")), EDITOR], "", id="two managers"),
+        pytest.param([manage("flux", "Apply", name_fields("a", "b"))], "", id="an apply"),
+        pytest.param([manage("a b", "Update", name_fields("a", "b"))], "", id="a name that needs quotes"),
+    ],
+)
+def test_an_object_is_created_under_its_manager_only_if_that_gives_the_same_managers(entries, creator):
+    metadata = {"namespace": "shop", "name": "prices"}
+    body = {"apiVersion": "example.com/v1", "kind": "Book", "metadata": metadata, "spec": {"a": 1, "b": 1}}
+    assert find_creator(body, entries) == creator
+
+
+def test_a_host_whose_records_were_not_read_is_named():
+    def make_disk(name, code, *, is_silent=False):
+        return SimpleNamespace(
+            name=name, is_host_silent=is_silent, allows_threads=False, ask=lambda _: Result(code, f"{name}\t8\n")
+        )
+
+    disks = [make_disk("m1", 0), make_disk("m2", 1), make_disk("m3", 0, is_silent=True)]
+    assert find_reverted_writes(planfile.load(PLAN), disks) == ({("m1", 8)}, ["m2", "m3"])
