@@ -51,7 +51,7 @@ GOALS = (
         "power cut: command to first answer, against the release",
         "power-cut runbook outage",
         "power-cut release outage",
-        0.85,
+        0.8,
     ),
     ("healthy cluster: outage, against the release", "healthy runbook outage", "healthy release outage", 1.0),
 )

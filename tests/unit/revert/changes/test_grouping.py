@@ -214,11 +214,12 @@ def test_a_revert_is_one_change_with_its_helm_revision(log):
 
 def test_a_revert_under_the_earlier_manager_is_known_by_its_record(log):
     before = log.write("configmaps/shop/first", ARGO, uid="first")
-    reverted = log.write(PRICES, ARGO, uid="prices")
+    created = log.write(PRICES, ARGO, uid="prices")
+    reverted = log.write("configmaps/shop/first", ARGO)
     after = log.write("configmaps/shop/second", ARGO, uid="second")
-    changes = log.group(reverted_writes={("prices", reverted), ("of another cluster", after)}).changes
+    changes = log.group(reverted_writes={("prices", 0), ("first", reverted), ("of another cluster", after)}).changes
     found = [(change.manager, [write.revision for write in change.writes]) for change in changes]
-    assert found == [(ARGO, [before, after]), ("runbook", [reverted])]
+    assert found == [(ARGO, [before, after]), ("runbook", [created, reverted])]
 
 
 def test_a_revert_that_only_removes_fields_is_known_by_its_mark(log):
