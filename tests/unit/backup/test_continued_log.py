@@ -133,6 +133,7 @@ def test_the_snapshot_decides_a_failed_creation_in_a_purged_log(tmp_path: Path, 
         etcd.snapshot()  # commits the database
         lose_start_of_log(monkeypatch, follower.chain.head.last + 1)
         monkeypatch.setattr(earlier_logs, "open_host_disks", lambda *_: disks_of([etcd]))
+        monkeypatch.setattr(earlier_logs, "find_reverted_writes", lambda *_: (frozenset(), []))  # a copy has no host
         (log,) = earlier_logs.LogSearch(site.plan("latest").as_restore, 0, stack, revision=other + 1).open_logs()
         writes = [(event.key.decode(), event.revision, event.exact) for event in log.events()]
     assert writes == [(OTHER_KEY, other + 1, True), (KEY, other + 2, True)]
