@@ -34,8 +34,9 @@ class ThisMachine:
         return {host: tuple(map(self.run, commands)) for host, commands in questions.items()}
 
     def run(self, command):
-        usual_places = " /root /home/* /tmp /var/tmp /opt/backup* /var/backups /backup /srv/backup"
+        usual_places = " /root '/home/*' /tmp /var/tmp '/opt/backup*' /var/backups /backup /srv/backup"
         words = [word.replace(usual_places, "") for word in command.unmasked_argv()]
+        assert not any("/var/backups" in word for word in words), "the script now names its places differently"
         done = subprocess.run(words, capture_output=True, text=True, check=False)
         return Result(done.returncode, done.stdout, done.stderr)
 
