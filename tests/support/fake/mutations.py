@@ -29,7 +29,7 @@ from tests.support.step_scripts import HOMES, all_scripts
 
 def no_settling() -> None:
     """A resumed engine does not wait for what an earlier one left running."""
-    FakeHosts.wait_idle_and_claim = lambda self, hosts, wait: {h: Result(0) for h in hosts}  # type: ignore[method-assign]
+    FakeHosts.wait_idle_and_claim = lambda self, hosts, wait: {h: Result(0) for h in hosts}
 
 
 def no_marker() -> None:
@@ -39,7 +39,7 @@ def no_marker() -> None:
 
 def local_success_forgotten() -> None:
     """A resume does not look whether a plan's local command has succeeded."""
-    CustomStepRecord.succeeded_on = lambda self, host: False  # type: ignore[method-assign]
+    CustomStepRecord.succeeded_on = lambda self, host: False
 
 
 def custom_beginning_not_durable() -> None:
@@ -59,14 +59,14 @@ def no_swapped_marker_in_probe() -> None:
 
 def no_barrier() -> None:
     """A step begins although the one before is done on some hosts only."""
-    StepRun.done_everywhere = lambda self, _: (  # type: ignore[method-assign]
+    StepRun.done_everywhere = lambda self, _: (
         not self.answers or any(answer.verdict is ProbeVerdict.YES for answer in self.answers.values())
     )
 
 
 def undo_unproven() -> None:
     """A step counts as undone without being asked for."""
-    StepRun.undone_everywhere = lambda self, _: True  # type: ignore[method-assign]
+    StepRun.undone_everywhere = lambda self, _: True
 
 
 def journal_after_acting() -> None:
@@ -90,9 +90,9 @@ def journal_after_acting() -> None:
         self.runner.undo(self.step)
         self.runner.record_step(*late.pop(id(self)))
 
-    StepRun.record = record  # type: ignore[method-assign]
-    StepRun.on_enter_ACTING = acting  # type: ignore[method-assign]
-    StepRun.on_enter_UNDOING = undoing  # type: ignore[method-assign]
+    StepRun.record = record
+    StepRun.on_enter_ACTING = acting
+    StepRun.on_enter_UNDOING = undoing
 
 
 def _overlook_revivals() -> None:
@@ -106,8 +106,8 @@ def no_ready() -> None:
     Either of the two is enough where one host is concerned.
     """
     _overlook_revivals()
-    StepRun.every_host_ready_or_done = lambda self, _: True  # type: ignore[method-assign]
-    SwapData.do = lambda self, target: [data.swap(target)]  # type: ignore[method-assign]
+    StepRun.every_host_ready_or_done = lambda self, _: True
+    SwapData.do = lambda self, target: [data.swap(target)]
 
 
 def no_compare() -> None:
@@ -132,13 +132,13 @@ def no_new_kubelet() -> None:
 
 def dead_etcd_stays_dead() -> None:
     """A member that was found dead counts as stopped, and neither a probe nor the swap looks at it again."""
-    SwapData.do = lambda self, target: [data.swap(target)]  # type: ignore[method-assign]
+    SwapData.do = lambda self, target: [data.swap(target)]
     outage._probe_etcd_stopped = lambda target: EMPTY_PROBE
 
 
 def dead_etcd_stays_parked() -> None:
     """Only the undo of `StopEtcd` puts etcd's manifest back."""
-    StopApiServers.do = lambda self, target: [  # type: ignore[method-assign]
+    StopApiServers.do = lambda self, target: [
         cluster.record_api_readiness(target),
         *StaticPods(target).stop_with_dead_etcd(*API_AND_CONTROLLERS),
     ]
@@ -149,7 +149,7 @@ def no_guard_at_the_start() -> None:
     """Etcd is started although an API server's manifest is there again."""
     _cut("START", 'if [ -e "$from/$manifest_name" ]', lines=4)
     _overlook_revivals()
-    StartEtcd.ready = SwapData.done  # type: ignore[method-assign,assignment]
+    StartEtcd.ready = SwapData.done
 
 
 def no_syncs() -> None:
@@ -171,7 +171,7 @@ def partial_edits_stay() -> None:
 def upload_after_the_last_change() -> None:
     """A swap also tries the edit of the hostPath that it does not need."""
     follow = StaticPods.follow_data
-    StaticPods.follow_data = lambda self, directory="": follow(self)  # type: ignore[method-assign]
+    StaticPods.follow_data = lambda self, directory="": follow(self)
 
 
 BLOCK_AGAIN = '[ -d "$new" ] && [ -d "${blocker%/*}/" ]'
