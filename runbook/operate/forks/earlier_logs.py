@@ -88,6 +88,7 @@ class LogSearch:
 
         With ``allows_window``, only the part of a member's log that ``since`` or ``revision`` needs may be fetched.
         """
+        self.problems.clear()
         enter_lab(self.plan)
         with _refusing_local_errors():
             disks = self.stack.enter_context(open_host_disks(self._members, SSH_WINDOW_SIZE))

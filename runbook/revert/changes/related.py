@@ -76,6 +76,35 @@ class _UndecidedChanges:
         return list(dict.fromkeys(other for second in sorted(seconds) for other in self._by_second[second].values()))
 
 
+class _Waves:
+    """The changes of one application, oldest first, as far as one search has come."""
+
+    def __init__(self, parts: Sequence[_Traits]) -> None:
+        self._parts = parts
+        self._places = {part.change: place for place, part in enumerate(parts)}
+        self._open_places = list(range(len(parts)))
+        self._included_keys: set[bytes] = set()
+
+    def include(self, own: _Traits) -> None:
+        """Count a change as a part of the sync."""
+        del self._open_places[bisect.bisect_left(self._open_places, self._places[own.change])]
+        self._included_keys |= own.keys
+
+    def list_neighbours(self, own: _Traits, *, earlier: bool) -> list[_Traits]:
+        """Return the other changes on one side, until an object is repeated: that is another sync."""
+        middle = bisect.bisect_left(self._open_places, self._places[own.change])
+        indexes = range(middle - 1, -1, -1) if earlier else range(middle, len(self._open_places))
+        neighbours = []
+        passed_keys: set[bytes] = set()
+        for other in (self._parts[self._open_places[index]] for index in indexes):
+            is_repeated = other.keys & self._included_keys or other.keys & passed_keys
+            if is_repeated or not _are_near(own.times, other.times, SYNC_SECONDS):
+                break
+            passed_keys |= other.keys
+            neighbours.append(other)
+        return neighbours
+
+
 class Relations:
     """The changes of one log, and the rules that relate them."""
 
@@ -100,46 +129,46 @@ class Relations:
         in ``kept`` are left out, and nothing is related through them. The same holds for what a revert has undone.
         """
         reasons: dict[Change, str] = {}
-        waiting = deque(chosen)
-        members = set(chosen)
+        waiting: deque[Change] = deque()
         undecided = _UndecidedChanges(self._traits.values(), decided=chosen)
+        waves = {application: _Waves(parts) for application, parts in self._by_application.items()}
+
+        def include(change: Change) -> None:
+            waiting.append(change)
+            for application in change.applications:
+                waves[application].include(self._traits[change])
 
         def add(candidates: Iterable[tuple[Change, str]]) -> None:
             for change, reason in candidates:
                 if undecided.take(change) and change.number not in kept and not self._is_undone(change):
                     reasons[change] = reason
-                    members.add(change)
-                    waiting.append(change)
+                    include(change)
 
+        for change in chosen:
+            include(change)
         add(known.items())
         while waiting:
             member = waiting.popleft()
             add(_list_near(self._traits[member], undecided))
-            add(self._list_waves(self._traits[member], members))
+            add(_list_waves(self._traits[member], waves))
             add(self._list_damaged(member))
         return [RelatedChange(change, reasons[change]) for change in self._traits if change in reasons]
 
     def _is_undone(self, change: Change) -> bool:
         return is_undone(change, self._reverted, self._read_value)
 
-    def _list_waves(self, own: _Traits, members: Collection[Change]) -> Iterator[tuple[Change, str]]:
-        """Yield the application's changes in both directions, until an object is repeated: that is another sync."""
-        for tool, name in own.change.applications:
-            if tool == HELM:  # its records mark the end
-                continue
-            parts = self._by_application[tool, name]
-            place = parts.index(own)
-            for neighbours in (reversed(parts[:place]), parts[place + 1 :]):
-                keys = {key for part in parts if part.change in members for key in part.keys}
-                for other in (other for other in neighbours if other.change not in members):
-                    if keys & other.keys or not _are_near(own.times, other.times, SYNC_SECONDS):
-                        break
-                    keys |= other.keys
-                    yield other.change, f"it belongs to {name}, as change {own.change.number} does, and may be one sync"
-
     def _list_damaged(self, own: Change) -> Iterator[tuple[Change, str]]:
         for change in list_damaged_changes(own, self._traits, self._read_value):
             yield change, f"it has lost fields that change {own.number} has dropped from a CustomResourceDefinition"
+
+
+def _list_waves(own: _Traits, waves: Mapping[Application, _Waves]) -> Iterator[tuple[Change, str]]:
+    for tool, name in own.change.applications:
+        if tool == HELM:  # its records mark the end
+            continue
+        for earlier in (True, False):
+            for other in waves[tool, name].list_neighbours(own, earlier=earlier):
+                yield other.change, f"it belongs to {name}, as change {own.change.number} does, and may be one sync"
 
 
 def _list_near(own: _Traits, undecided: _UndecidedChanges) -> Iterator[tuple[Change, str]]:

@@ -106,8 +106,13 @@ class ChangeSearch:
         return self._read_logs(allows_window=True)
 
     def _read_logs(self, *, allows_window: bool) -> list[ChangeLog]:
+        shown = set(self._log_search.problems)
         with waiting.showing_activity(self._sources.stream, "reading etcd's log"):
-            return run_in_thread(partial(self._log_search.open_logs, allows_window=allows_window)).result()
+            logs = run_in_thread(partial(self._log_search.open_logs, allows_window=allows_window)).result()
+        for problem in self._log_search.problems:
+            if problem not in shown:
+                self._sources.warn(problem)
+        return logs
 
     def _choose(self, numbers: Collection[int], kept: Collection[int]) -> ChosenChanges:
         logs = self._logs

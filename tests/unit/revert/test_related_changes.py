@@ -101,6 +101,19 @@ def test_the_plan_deletes_new_objects_unless_they_shall_stay(changes, tmp_path, 
     assert planfile.load(tmp_path / "revert.yaml", repairs=True).repair[0].delete_new == deletes
 
 
+def test_a_host_without_an_answer_is_named_once_before_the_question(changes, monkeypatch):
+    open_logs = LogSearch.open_logs
+
+    def open_logs_without_cp2(search, *, allows_window):
+        search.problems[:] = ["No answer from cp2."]
+        return open_logs(search, allows_window=allows_window)
+
+    monkeypatch.setattr(LogSearch, "open_logs", open_logs_without_cp2)
+    answer_on_terminal(monkeypatch, "no")
+    before_question = write_plan(changes.sync).stderr.partition("configmaps/shop/access")[0]
+    assert before_question.count("No answer from cp2.") == 1
+
+
 def test_a_change_cannot_be_both_reverted_and_kept(changes):
     assert write_plan(changes.sync, "--keep", changes.sync).exit_code == 2
 
