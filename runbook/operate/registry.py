@@ -3,7 +3,7 @@
 Only the usual restore is imported with this module: `status` and `report` need no procedure but that of their run.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from functools import cache
 from pkgutil import resolve_name
 from typing import Any
@@ -11,7 +11,7 @@ from typing import Any
 from runbook.base.errors import UsageError
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate.extension import Extension, RepairExtension, Wording
-from runbook.plan.check import Check
+from runbook.plan.check import Check, CheckList
 from runbook.plan.custom_step import list_custom_steps, parse_listed_steps
 from runbook.plan.edits import PROTECTS
 from runbook.plan.plan import Plan, RestorePlan
@@ -98,9 +98,16 @@ def sample_procedures() -> tuple[Procedure, ...]:
 @cache
 def known_checks() -> Mapping[str, Check]:
     """Return the checks of all operations, by ID."""
-    return {
-        check.id(): check for procedure in sample_procedures() for checks in procedure.check_lists for check in checks
-    }
+    return _checks_of(checks for procedure in sample_procedures() for checks in procedure.check_lists)
+
+
+def find_check(check_id: str, likely: Procedure = RESTORE) -> Check | None:
+    """Return the check with this ID. Other operations are imported only if the ``likely`` procedure lacks it."""
+    return _checks_of(likely.check_lists).get(check_id) or known_checks().get(check_id)
+
+
+def _checks_of(check_lists: Iterable[CheckList]) -> dict[str, Check]:
+    return {check.id(): check for checks in check_lists for check in checks}
 
 
 def _restore_named(name: object) -> Procedure:

@@ -6,7 +6,7 @@ from typing import Any
 
 from runbook.base.layout import Screen
 from runbook.base.text import group_hosts_by_message, listed, plural, printable
-from runbook.operate.registry import RESTORE, known_checks, procedure_for_plan
+from runbook.operate.registry import RESTORE, find_check, known_checks, procedure_for_plan
 from runbook.plan import check_ids
 from runbook.plan.check import Check
 from runbook.plan.finding import (
@@ -20,6 +20,7 @@ from runbook.plan.finding import (
     Rank,
 )
 from runbook.plan.plan import Plan
+from runbook.plan.procedure import Procedure
 from runbook.plan.step import Target
 
 MARKS = {"ok": "✓", "warns": "!", "blocks": "✗", "held": "✗"}
@@ -175,10 +176,12 @@ def _mark_for_passed(passed: Finding) -> str:
     return UNUSED_MARK if is_doubtful else MARKS["ok"]
 
 
-def always_recorded_check_ids() -> set[str]:
-    """The checks whose findings are journalled even if all is well."""
-    recorded_ids = {check.id() for check in known_checks().values() if check.always_recorded or check.proves}
-    return recorded_ids | check_ids.ALWAYS_SHOWN
+def is_always_recorded(check_id: str, procedure: Procedure) -> bool:
+    """Return True if a check's findings are journalled even if all is well."""
+    if check_id in check_ids.ALWAYS_SHOWN:
+        return True
+    check = find_check(check_id, procedure)
+    return bool(check and (check.always_recorded or check.proves))
 
 
 def blocking_groups(findings: Iterable[Finding]) -> list[FindingGroup]:
@@ -296,7 +299,7 @@ def format_table(
     passed_rows = [row for row in rows[1:] if all(mark in (MARKS["ok"], " ") for mark in row[1:])]
     if not include_passed:
         rows = [row for row in rows if row not in passed_rows]
-    titles = _check_titles({row[0] for row in rows})
+    titles = _check_titles({row[0] for row in rows[1:]})
     screen = Screen.current()
     rendered_rows = screen.table([[printable(titles.get(cell, cell)) for cell in row] for row in rows])
     lines = [line for row in rendered_rows for line in row]
@@ -337,9 +340,7 @@ def _sort_check_ids(ids: Iterable[str]) -> list[str]:
 
 def _check_titles(ids: set[str]) -> dict[str, str]:
     """The titles of the checks, with their references; an unknown check keeps its ID."""
-    titles = {
-        check.id(): f"{check.title()} [{check.reference()}]" for check in known_checks().values() if check.id() in ids
-    }
+    titles = {check.id(): f"{check.title()} [{check.reference()}]" for check in map(find_check, ids) if check}
     return {check_ids.LOCAL_FILES: check_ids.LOCAL_FILES_TITLE, **titles}
 
 

@@ -16,10 +16,10 @@ from runbook.engine.runs.grown_bump import journalled_numbers
 from runbook.engine.runs.run_history import RunHistory
 from runbook.operate import before_the_run
 from runbook.operate.advice.findings import (
-    always_recorded_check_ids,
     blocking_groups,
     drop_follow_on_findings,
     format_refusal,
+    is_always_recorded,
 )
 from runbook.operate.consent.prompt import Consent
 from runbook.operate.nodes import workers
@@ -30,6 +30,7 @@ from runbook.plan.events import Event
 from runbook.plan.finding import Finding, Rank, Severity, reference_of_check
 from runbook.plan.observations import LossFigures, NamedMembers
 from runbook.plan.plan import Plan
+from runbook.plan.procedure import Procedure
 from runbook.plan.reason import CHECK_FAILED, NO_ANSWER, Reason
 from runbook.plan.states import YES, HostAnswer, HostAnswers, ProbeVerdict
 from runbook.plan.step import Effect, Phase, RunInputs, Step, Target
@@ -63,7 +64,7 @@ class RunChecks:
         else:
             self.findings = drop_follow_on_findings(self._inspect(step, step.checks, self._hosts_to_ask(step)))
             self.has_run_all |= step is first_check_step(active_run.history)
-        record_findings(active_run, step, _select_notable(self.findings), self._consent.shown)
+        record_findings(active_run, step, _select_notable(self.findings, active_run.procedure), self._consent.shown)
         answers = {target.name: YES for target in self._hosts_to_ask(step)}
         # Once hosts are prepared, a silent host only halts the run (UNKNOWN). The responder waits for it or excludes
         # it; the preparation is not undone.
@@ -109,8 +110,8 @@ class RunChecks:
                 reference="step-failed",
                 **active_run.describe_situation(),
             )
-        old = _select_notable(first_findings(history))
-        new = _select_notable(self.findings)
+        old = _select_notable(first_findings(history), active_run.procedure)
+        new = _select_notable(self.findings, active_run.procedure)
         for check in dict.fromkeys(finding.check for finding in (*new, *old)):
             if _outcome(old, check) == _outcome(new, check):
                 continue
@@ -202,13 +203,13 @@ def first_check_step(history: RunHistory) -> CheckStep:
     return next(step for step in steps if isinstance(step, CheckStep))
 
 
-def _select_notable(findings: Sequence[Finding]) -> list[Finding]:
+def _select_notable(findings: Sequence[Finding], procedure: Procedure) -> list[Finding]:
     """Return the problems, and the findings that a view, the result or a later check needs."""
-    always_recorded = always_recorded_check_ids()
+    recorded = {check for check in {finding.check for finding in findings} if is_always_recorded(check, procedure)}
     return [
         finding
         for finding in findings
-        if finding.severity is not Severity.OK or finding.check in always_recorded or NamedMembers.of(finding)
+        if finding.severity is not Severity.OK or finding.check in recorded or NamedMembers.of(finding)
     ]
 
 

@@ -24,7 +24,7 @@ from runbook.operate.advice.outage import describe_last_seen
 from runbook.operate.advice.repair_outcome import leaves_cluster_down
 from runbook.operate.advice.run_commands import listing_command
 from runbook.operate.before_the_run import had_no_data, has_no_way_back, was_salvaged
-from runbook.operate.registry import extension_of_run, known_checks
+from runbook.operate.registry import extension_of_run, find_check, procedure_of_run
 from runbook.operate.view.preview.changed_objects import describe_namespaces
 from runbook.operate.view.preview.follow_up import ClusterAddOns, describe_task, find_api_host, list_follow_up_tasks
 from runbook.operate.view.report import attempts, data_loss, edit_tasks, hazard_tasks, other_ca, webhook_tasks
@@ -425,11 +425,13 @@ def _was_saved(history: RunHistory, file: str) -> bool:
 
 def list_verified(history: RunHistory) -> list[str]:
     """Return a few words for each check that has passed everywhere (``Check.proves``)."""
-    findings, checks = history.findings, known_checks()
+    findings = history.findings
+    procedure = procedure_of_run(history.header)
+    checks = {check_id: find_check(check_id, procedure) for check_id in {finding.check for finding in findings}}
     doubted = {finding.check for finding in findings if finding.severity is not Severity.OK}
     data = "old data from before the restore" if history.generation.incoming_data == OLD_DATA else "restored data"
     hosts: dict[tuple[str, str], list[str]] = {}
     for finding in findings:
-        if finding.check in checks and finding.check not in doubted and (words := checks[finding.check].proves):
-            hosts.setdefault((words, finding.saw), []).append(finding.host)
+        if (check := checks[finding.check]) and check.proves and finding.check not in doubted:
+            hosts.setdefault((check.proves, finding.saw), []).append(finding.host)
     return list(dict.fromkeys(words.format(saw=saw, hosts=listed(on), data=data) for (words, saw), on in hosts.items()))

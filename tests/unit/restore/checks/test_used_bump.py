@@ -14,7 +14,8 @@ from runbook.control_plane.facts.records.snapshot import SnapshotCandidate
 from runbook.engine.runs import directory as runs
 from runbook.engine.runs.grown_bump import GROWN
 from runbook.hosts.programs.identity import Identity
-from runbook.operate.advice.findings import always_recorded_check_ids
+from runbook.operate.advice.findings import is_always_recorded
+from runbook.operate.registry import RESTORE
 from runbook.plan.events import Event
 from runbook.plan.finding import NO_ACTION, Rank, Severity
 from runbook.plan.plan import Cluster, NewerCopy, Ssh
@@ -209,7 +210,7 @@ def test_the_checks_record_what_a_later_run_needs():
 def test_the_revision_that_a_run_sees_is_journalled(bump):
     finding = check_bump(with_bump(PLAN, bump))
     assert finding.data["seen_revision"] > SNAPSHOT
-    assert finding.check in always_recorded_check_ids()
+    assert is_always_recorded(finding.check, RESTORE)
 
 
 def test_a_number_in_the_plan_works_again_after_a_plain_swap_back():
