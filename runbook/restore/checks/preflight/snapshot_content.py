@@ -28,9 +28,10 @@ from runbook.plan.step import RunInputs
 from runbook.restore.checks.hazard_findings import warn_of_hazard
 from runbook.restore.checks.preflight.earlier_restores import CLUSTER_UID
 from runbook.snapshots.comparison.hazards import OTHER_KUBERNETES
+from runbook.snapshots.etcd_files.format import reader
 from runbook.snapshots.etcd_files.format.content import Content
 from runbook.snapshots.sources.copies.copy import plausible_time
-from runbook.snapshots.sources.opening import flaws, held_copy, opener
+from runbook.snapshots.sources.opening import flaws, held_copy
 from runbook.snapshots.sources.opening.flaws import Flawed, Use
 from runbook.snapshots.sources.opening.on_node import Fetched, HostSnapshot, begin_fetch
 from runbook.snapshots.sources.opening.opener import open_snapshot
@@ -80,7 +81,7 @@ def begin_reading(plan: Plan) -> None:
     """
     source = plan.as_restore.snapshot
     if source.node is None and (not source.needs_supply or source.is_fetched):
-        opener.begin_reading(plan.as_restore.snapshot.path, tuple(expected_object_keys(plan).values()))
+        reader.begin(plan.as_restore.snapshot.path, tuple(expected_object_keys(plan).values()))
 
 
 def describe_snapshot(plan: Plan) -> str:

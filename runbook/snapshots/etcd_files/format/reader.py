@@ -1,7 +1,7 @@
-"""Read a snapshot's contents in the background: in a separate process, once, and started as early as possible.
+"""Read a snapshot's contents in the background: once, and started as early as possible.
 
-The process is separate because the work is CPU-bound: a thread would slow down the connections to the hosts, and its
-memory would stay with the program.
+A large file is read in a separate process, because the work is CPU-bound: a thread would slow down the connections to
+the hosts, and its memory would stay with the program.
 """
 
 import json
@@ -17,11 +17,13 @@ from typing import Any
 from runbook.base.background import run_in_thread
 from runbook.base.text import duration
 from runbook.snapshots.etcd_files.format.bolt import NotBolt
-from runbook.snapshots.etcd_files.format.content import CONTENT_ATTRIBUTES, Content, FileChanged, file_attributes
+from runbook.snapshots.etcd_files.format.content import CONTENT_ATTRIBUTES, Content, FileChanged, file_attributes, read
 from runbook.snapshots.etcd_files.format.reading_process import DAMAGED, WRITTEN_TO
 
 TIMEOUT = 600.0
 """Timeout in seconds for the largest snapshot that etcd allows, on a slow disk."""
+_SMALL_FILE_BYTES = 2 << 20
+"""Bytes below which reading a file takes far less time than starting a process for it."""
 
 _Key = tuple[Path, tuple[str, ...], tuple[int, ...]]
 
@@ -48,6 +50,8 @@ def begin(path: Path, wanted: Sequence[str] = ()) -> Future[Content]:
 
 
 def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Content:
+    if path.stat().st_size < _SMALL_FILE_BYTES:
+        return read(path, wanted)
     try:
         answer = _run_process({"path": str(path.absolute()), "wanted": wanted})
     except subprocess.TimeoutExpired:

@@ -16,7 +16,7 @@ from runbook.base.packing import is_packed
 from runbook.plan.plan import Snapshot
 from runbook.snapshots.etcd_files.format import reader
 from runbook.snapshots.etcd_files.format.bolt import NotBolt
-from runbook.snapshots.etcd_files.format.content import Content, FileChanged, read, read_open
+from runbook.snapshots.etcd_files.format.content import Content, FileChanged, read_open
 from runbook.snapshots.etcd_files.format.integrity import inspect_once, inspect_open, require_no_part_file
 from runbook.snapshots.etcd_files.format.trailer import SnapshotFacts
 from runbook.snapshots.sources.foreign.unpacking import Unpacked, unpack
@@ -27,9 +27,6 @@ from runbook.snapshots.sources.opening.stored import Backup, DownloadProgress, d
 from runbook.snapshots.stores.base import NotThere
 from runbook.snapshots.stores.sealing import Locked, Unsealable
 from runbook.snapshots.stores.sidecar import Sidecar
-
-_SMALL_FILE_BYTES = 2 << 20
-"""Bytes below which reading a file takes far less time than starting a process for it."""
 
 
 @dataclass(eq=False)
@@ -162,7 +159,7 @@ def open_snapshot(  # the sources differ in what is known of them
     def open_path(path: Path) -> OpenedSnapshot:
         content = partial(_content, path, wanted)
         if use > Use.IDENTIFY:
-            begin_reading(path, wanted)
+            reader.begin(path, wanted)
         expected = sidecar.sha256 if sidecar else sha256
         facts = inspect_once(path, allow_missing_trailer=raw, sha256=expected, shown=name)
         return OpenedSnapshot(name, path, facts, content, sidecar)
@@ -203,15 +200,8 @@ def open_candidate(backup: Backup, identities: Sequence[Any] = ()) -> OpenedSnap
         return flaws.flaw_from_error(FileChanged("was removed before it could be read"))
 
 
-def begin_reading(path: Path, wanted: Sequence[str]) -> None:
-    """Start to read a large file in the background, so that opening it takes less time."""
-    with contextlib.suppress(OSError, ValueError):
-        if path.stat().st_size >= _SMALL_FILE_BYTES:
-            reader.begin(path, wanted)
-
-
 def _content(path: Path, wanted: Sequence[str]) -> Content:
-    return read(path, wanted) if path.stat().st_size < _SMALL_FILE_BYTES else reader.begin(path, wanted).result()
+    return reader.begin(path, wanted).result()
 
 
 @contextlib.contextmanager

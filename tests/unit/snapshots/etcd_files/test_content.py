@@ -291,10 +291,17 @@ def test_a_page_whose_elements_or_values_do_not_fit() -> None:
             count_live_keys(bytes(data))
 
 
-# --- in a process of its own ---
+# --- in the background ---
+
+
+@pytest.fixture(params=["in a thread", "in a process"])
+def each_way(request, monkeypatch):
+    if request.param == "in a process":
+        monkeypatch.setattr(reader, "_SMALL_FILE_BYTES", 0)
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("each_way")
 def test_an_unchanged_file_is_read_only_once(tmp_path: Path) -> None:
     path = tmp_path / "s.db"
     path.write_bytes(SAMPLE.read_bytes())
@@ -307,6 +314,7 @@ def test_an_unchanged_file_is_read_only_once(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("each_way")
 def test_what_cannot_be_read_is_told(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
         reader.begin(tmp_path / "none").result(30)
