@@ -155,14 +155,18 @@ class Packer:
 
     def _index(self) -> Iterator[str]:
         yield f"format\t{formats.DELETED_OBJECTS}"
+        needed: dict[scopes.Purpose, set[scopes.Scope]] = {purpose: set() for purpose in scopes.Purpose}
         for item in self.items.values():
-            purposes = ",".join(purpose for purpose in scopes.Purpose if scopes.scopes_for(purpose, item))
+            own = {purpose: found for purpose in needed if (found := scopes.scopes_for(purpose, item))}
+            for purpose, found in own.items():
+                needed[purpose].update(found)
+            purposes = ",".join(own)
             set_fields = {name: value for name, value in vars(item).items() if value}
             yield f"item\t{purposes}\t{compact_json(set_fields)}"
             if item.change == REMOVE:
                 yield f"named\t{purposes}\t{item.id.kind}\t{compact_json(item.reference)}"
         for purpose in scopes.Purpose:
-            yield from (f"scope\t{purpose}\t{scope}" for scope in scopes.lines(purpose, self.items.values()))
+            yield from (f"scope\t{purpose}\t{scope}" for scope in scopes.format_calls(purpose, needed[purpose]))
         purposes = ",".join((scopes.Purpose.MANAGERS, scopes.Purpose.LIMITS, scopes.Purpose.GATES, scopes.Purpose.NEW))
         yield from (f"fields\t{purposes}\t{name}\t{text}" for name, text in self._managers.items())
         yield from (*self._needs, "end")

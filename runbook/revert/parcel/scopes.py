@@ -189,8 +189,13 @@ def _scopes_for_removal(purpose: Purpose, item: ParcelItem) -> list[Scope]:
 
 
 def lines(purpose: Purpose, items: Iterable[ParcelItem]) -> Iterator[str]:
+    """Yield the calls of kubectl that a look at these items needs."""
+    return format_calls(purpose, (scope for item in items for scope in scopes_for(purpose, item)))
+
+
+def format_calls(purpose: Purpose, needed: Iterable[Scope]) -> Iterator[str]:
     """Yield one line for each call of kubectl: the depth, the kinds, and the namespace."""
-    wanted = {scope for item in items for scope in scopes_for(purpose, item)}
+    wanted = set(needed)
     if purpose is Purpose.WORK:  # somebody may have suspended one for this run
         wanted.update(Scope(kind, in_full=True) for kind in WEBHOOKS)
     if len({scope.namespace for scope in wanted} - {""}) > _MAX_SINGLE_NAMESPACES:
