@@ -141,12 +141,7 @@ def revert(
     """
     if not changes:
         _require_fitting_options(to, through, run_id, snapshot, has_objects=bool(names or namespace))
-    elif to or through or run_id is not None:
-        raise click.UsageError("--change says which writes to undo, so remove --to, --through and --run")
-    if kept and not changes:
-        raise click.UsageError("--keep is about the changes that are related to --change, so give --change too")
-    if both := set(kept).intersection(changes):
-        raise click.UsageError(f"the change {min(both)} cannot be both reverted and kept")
+    _require_fitting_changes(changes, kept, has_other_selection=bool(to or through) or run_id is not None)
     template = Revert(
         "",
         through=through,
@@ -191,6 +186,15 @@ def _ask_to_include(related: RelatedChange) -> bool:
 def _list_changes_command(plan: Path | None) -> NextStep:
     hosts = {"PLAN": plan, "--host": None} if plan else {}
     return RepeatCommand.with_verb("history", {"--change": None, **hosts}, "lists the changes")
+
+
+def _require_fitting_changes(changes: tuple[int, ...], kept: tuple[int, ...], *, has_other_selection: bool) -> None:
+    if changes and has_other_selection:
+        raise click.UsageError("--change says which writes to undo, so remove --to, --through and --run")
+    if kept and not changes:
+        raise click.UsageError("--keep is about the changes that are related to --change, so give --change too")
+    if both := set(kept).intersection(changes):
+        raise click.UsageError(f"the change {min(both)} cannot be both reverted and kept")
 
 
 def _require_fitting_options(to: str, through: str, run_id: str | None, snapshot: str, *, has_objects: bool) -> None:
