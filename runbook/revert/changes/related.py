@@ -144,7 +144,7 @@ class Relations:
                     reasons[change] = reason
                     include(change)
 
-        for change in chosen:
+        for change in dict.fromkeys(chosen):
             include(change)
         add(known.items())
         while waiting:
