@@ -44,22 +44,30 @@ def begin(path: Path, wanted: Sequence[str] = ()) -> Future[Content]:
         failed.set_exception(error if isinstance(error, OSError) else OSError(str(error)))
         return failed
     with _LOCK:
-        if key not in _BEGUN:
+        if key not in _BEGUN or _has_passing_fault(_BEGUN[key]):
             _BEGUN[key] = run_in_thread(lambda: _read(*key))
         return _BEGUN[key]
 
 
+def _has_passing_fault(reading: Future[Content]) -> bool:
+    """Return True if a system call has failed, which says nothing about the file."""
+    error = reading.exception() if reading.done() else None
+    return isinstance(error, OSError) and error.errno is not None
+
+
 def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Content:
-    if path.stat().st_size < _SMALL_FILE_BYTES:
-        return read(path, wanted)
+    content = read(path, wanted) if path.stat().st_size < _SMALL_FILE_BYTES else _read_in_process(path, wanted)
+    if content.touched[:CONTENT_ATTRIBUTES] != before[:CONTENT_ATTRIBUTES]:
+        raise FileChanged("was changed or replaced while it was being read")
+    return content
+
+
+def _read_in_process(path: Path, wanted: tuple[str, ...]) -> Content:
     try:
         answer = _run_process({"path": str(path.absolute()), "wanted": wanted})
     except subprocess.TimeoutExpired:
         raise TimeoutError(f"reading the snapshot took longer than {duration(TIMEOUT)}") from None
-    content = Content.from_json(answer)
-    if content.touched[:CONTENT_ATTRIBUTES] != before[:CONTENT_ATTRIBUTES]:
-        raise FileChanged("was changed or replaced while it was being read")
-    return content
+    return Content.from_json(answer)
 
 
 def _run_process(order: Mapping[str, Any]) -> str:

@@ -1,5 +1,6 @@
 """What a snapshot holds: against a model, on every shape of file, on a real etcd's file, and on damaged ones."""
 
+import errno
 import json
 import os
 import struct
@@ -311,6 +312,19 @@ def test_an_unchanged_file_is_read_only_once(tmp_path: Path) -> None:
     path.write_bytes(snapshot(keyspace([(2, b"/registry/pods/a/b", b"v")])))
     assert reader.begin(path).result(30).kinds == {"pods": 1}
     assert reader.begin(path, ["/registry/pods/a/b"]).result(30).present == ("/registry/pods/a/b",)
+
+
+def test_a_file_is_read_again_after_a_failed_system_call(tmp_path, monkeypatch):
+    def fail(*_):
+        raise OSError(errno.EMFILE, "Too many open files")
+
+    path = tmp_path / "s.db"
+    path.write_bytes(SAMPLE.read_bytes())
+    with monkeypatch.context() as patch:
+        patch.setattr(reader, "read", fail)
+        with pytest.raises(OSError, match="Too many"):
+            reader.begin(path).result(30)
+    assert reader.begin(path).result(30).keys == 50
 
 
 @pytest.mark.slow
