@@ -81,7 +81,7 @@ def begin_reading(plan: Plan) -> None:
     """
     source = plan.as_restore.snapshot
     if source.node is None and (not source.needs_supply or source.is_fetched):
-        reader.begin(plan.as_restore.snapshot.path, tuple(expected_object_keys(plan).values()))
+        reader.begin_if_large(plan.as_restore.snapshot.path, tuple(expected_object_keys(plan).values()))
 
 
 def describe_snapshot(plan: Plan) -> str:

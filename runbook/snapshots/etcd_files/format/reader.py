@@ -4,6 +4,7 @@ A large file is read in a separate process, because the work is CPU-bound: a thr
 the hosts, and its memory would stay with the program.
 """
 
+import contextlib
 import json
 import os
 import subprocess
@@ -47,6 +48,13 @@ def begin(path: Path, wanted: Sequence[str] = ()) -> Future[Content]:
         if key not in _BEGUN or _has_passing_fault(_BEGUN[key]):
             _BEGUN[key] = run_in_thread(lambda: _read(*key))
         return _BEGUN[key]
+
+
+def begin_if_large(path: Path, wanted: Sequence[str]) -> None:
+    """Start to read a file that will soon be needed. A small one can wait, so no thread keeps a refused copy open."""
+    with contextlib.suppress(OSError, ValueError):
+        if path.stat().st_size >= _SMALL_FILE_BYTES:
+            begin(path, wanted)
 
 
 def _has_passing_fault(reading: Future[Content]) -> bool:

@@ -159,7 +159,7 @@ def open_snapshot(  # the sources differ in what is known of them
     def open_path(path: Path) -> OpenedSnapshot:
         content = partial(_content, path, wanted)
         if use > Use.IDENTIFY:
-            reader.begin(path, wanted)
+            reader.begin_if_large(path, wanted)
         expected = sidecar.sha256 if sidecar else sha256
         facts = inspect_once(path, allow_missing_trailer=raw, sha256=expected, shown=name)
         return OpenedSnapshot(name, path, facts, content, sidecar)
