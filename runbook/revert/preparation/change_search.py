@@ -59,6 +59,7 @@ class ChangeSearch:
         self._log_search = LogSearch(backups.to_restore_plan(sources.plan), 0, sources.stack, revision=min(numbers))
         self._read_keys = use_keys_of_hosts(sources.plan)
         self._objects_by_revisions: dict[str, FoundObjects | Refused] = {}
+        self._shown_problems: set[str] = set()
 
     def find(self, kept: Collection[int], decide: Decide | None) -> FoundObjects:
         """Return the objects of the changes, and of the related changes that ``decide`` includes. Raises Refused.
@@ -106,21 +107,22 @@ class ChangeSearch:
         return self._read_logs(allows_window=True)
 
     def _read_logs(self, *, allows_window: bool) -> list[ChangeLog]:
-        shown = set(self._log_search.problems)
         with waiting.showing_activity(self._sources.stream, "reading etcd's log"):
-            logs = run_in_thread(partial(self._log_search.open_logs, allows_window=allows_window)).result()
-        for problem in self._log_search.problems:
-            if problem not in shown:
-                self._sources.warn(problem)
-        return logs
+            return run_in_thread(partial(self._log_search.open_logs, allows_window=allows_window)).result()
 
     def _choose(self, numbers: Collection[int], kept: Collection[int]) -> ChosenChanges:
+        """Return these changes. The problems of the logs are named once, in a warning or in the refusal."""
         logs = self._logs
         try:
-            return choose_changes(logs, numbers, self._listing, kept, self._read_keys)
+            chosen = choose_changes(logs, numbers, self._listing, kept, self._read_keys)
         except Refused as error:
             message = "\n  ".join([error.message, *self._log_search.problems])
             raise FinalRefusal(message, reference=error.reference, meaning=error.meaning, next=error.next) from error
+        for problem in self._log_search.problems:
+            if problem not in self._shown_problems:
+                self._shown_problems.add(problem)
+                self._sources.warn(problem)
+        return chosen
 
     def _list_related(self, chosen: ChosenChanges, deleters: dict[int, str]) -> list[RelatedChange]:
         return [related for related in chosen.list_related(deleters) if self._is_selected(related.change)]

@@ -101,7 +101,8 @@ def test_the_plan_deletes_new_objects_unless_they_shall_stay(changes, tmp_path, 
     assert planfile.load(tmp_path / "revert.yaml", repairs=True).repair[0].delete_new == deletes
 
 
-def test_a_host_without_an_answer_is_named_once_before_the_question(changes, monkeypatch):
+@pytest.fixture
+def silent_cp2(changes, monkeypatch):
     open_logs = LogSearch.open_logs
 
     def open_logs_without_cp2(search, *, allows_window):
@@ -109,6 +110,17 @@ def test_a_host_without_an_answer_is_named_once_before_the_question(changes, mon
         return open_logs(search, allows_window=allows_window)
 
     monkeypatch.setattr(LogSearch, "open_logs", open_logs_without_cp2)
+
+
+@pytest.mark.usefixtures("silent_cp2")
+def test_a_host_without_an_answer_is_named_once_in_a_refusal(changes):
+    refused = write_plan("1000")
+    assert refused.exit_code == 3
+    assert refused.stderr.count("No answer from cp2.") == 1
+
+
+@pytest.mark.usefixtures("silent_cp2")
+def test_a_host_without_an_answer_is_named_once_before_the_question(changes, monkeypatch):
     answer_on_terminal(monkeypatch, "no")
     before_question = write_plan(changes.sync).stderr.partition("configmaps/shop/access")[0]
     assert before_question.count("No answer from cp2.") == 1
