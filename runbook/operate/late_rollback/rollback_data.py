@@ -185,46 +185,9 @@ class RollbackData:
         wal_dir = next(
             set_aside_data.set_aside_wal_dir(target) for target in active_run.executor.members if target.name == winner
         )
-        keep_uncertain = self.options.keep_uncertain
-        first = committed_index + 1
-        last = log.last_index
-        if keep_uncertain is None:
-            has_uncertain_entries = committed_index < last
-            uncertain = UncertainEntries()
-            if has_uncertain_entries:
-                with contextlib.suppress(Unreadable):
-                    uncertain = rollback_source.scan_host_log(
-                        active_run.hosts, winner, wal_dir, committed_index=committed_index
-                    ).uncertain
-            reason = "no majority of the members has an intact write-ahead log of this history"
-            if election.best != election.winner:
-                reason = f"the log of {election.best} is newer than that of {winner}"
-            lines = [f"{reason}:"]
-            lines += [f"  {name}: {description}" for name, description in active_run.history.election_figures.items()]
-            lines.append(
-                f"The log of {winner} ends at entry {last}. Acknowledged writes that it does not have are lost."
-            )
-            if has_uncertain_entries:
-                lines.append(
-                    f"Its entries {first} to {last} may or may not have been acknowledged to clients. They contain "
-                    "these writes:"
-                )
-            lines += [f"  entry {write.index}: {write.verb} {write.key}" for write in uncertain.writes]
-            if uncertain.writing > len(uncertain.writes):
-                lines.append(f"  and more: {uncertain.writing} of these entries contain writes")
-            raise CannotPrepareRollback(
-                "it is uncertain which entries were acknowledged",
-                "\n".join(lines),
-                self._advise_option(
-                    {"--keep-uncertain": True},
-                    "keeps the uncertain entries: a write that was reported to its client as failed may take effect",
-                ),
-                self._advise_option(
-                    {"--drop-uncertain": True},
-                    "drops the uncertain entries: a write that was reported to its client as successful may be lost",
-                ),
-            )
-        if keep_uncertain or committed_index == last:
+        if self.options.keep_uncertain is None:
+            self._raise_decision_needed(winner, wal_dir, range(committed_index + 1, log.last_index + 1), election)
+        if self.options.keep_uncertain or committed_index == log.last_index:
             return log
         try:
             return rollback_source.scan_host_log(active_run.hosts, winner, wal_dir, last_index=committed_index)
@@ -239,6 +202,49 @@ class RollbackData:
                 f"the write-ahead log of the {active_run.generation.incoming_data} data "
                 f"on {winner} cannot be read: {error}",
             ) from error
+
+    def _raise_decision_needed(self, winner: str, wal_dir: str, entries: range, election: Election) -> NoReturn:
+        """Raises CannotPrepareRollback, because the log may lack writes. ``entries`` are the uncertain ones."""
+        active_run = self.active_run
+        reason = "no majority of the members has an intact write-ahead log of this history"
+        if election.best != election.winner:
+            reason = f"the log of {election.best} is newer than that of {winner}"
+        last = entries.stop - 1
+        lines = [f"{reason}:"]
+        lines += [f"  {name}: {description}" for name, description in active_run.history.election_figures.items()]
+        lines.append(f"The log of {winner} ends at entry {last}. Acknowledged writes that it does not have are lost.")
+        if not entries:
+            raise CannotPrepareRollback(
+                "acknowledged writes may be missing",
+                "\n".join(lines),
+                self._advise_option(
+                    {"--keep-uncertain": True}, f"accepts that, and restores the whole log of {winner}"
+                ),
+            )
+
+        uncertain = UncertainEntries()
+        with contextlib.suppress(Unreadable):
+            log = rollback_source.scan_host_log(active_run.hosts, winner, wal_dir, committed_index=entries.start - 1)
+            uncertain = log.uncertain
+        lines.append(
+            f"Its entries {entries.start} to {last} may or may not have been acknowledged to clients. They contain "
+            "these writes:"
+        )
+        lines += [f"  entry {write.index}: {write.verb} {write.key}" for write in uncertain.writes]
+        if uncertain.writing > len(uncertain.writes):
+            lines.append(f"  and more: {uncertain.writing} of these entries contain writes")
+        raise CannotPrepareRollback(
+            "it is uncertain which entries were acknowledged",
+            "\n".join(lines),
+            self._advise_option(
+                {"--keep-uncertain": True},
+                "keeps the uncertain entries: a write that was reported to its client as failed may take effect",
+            ),
+            self._advise_option(
+                {"--drop-uncertain": True},
+                "drops the uncertain entries: a write that was reported to its client as successful may be lost",
+            ),
+        )
 
     def _record_snapshot_and_bump(self) -> None:
         """Journal the snapshot's SHA-256, revision, and the bump that lifts it above all revisions seen by clients."""

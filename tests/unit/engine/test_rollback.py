@@ -162,6 +162,7 @@ def test_a_rollback_asks_about_log_entries_that_may_not_have_been_committed(simu
     assert re.search(rf" {ENTRIES - 2} \w+ {ENTRIES}\b", text)
     listed = [number for number in range(ENTRIES - 3, ENTRIES + 1) if f" {number}: put /k/{number}" in text]
     assert listed == [ENTRIES - 2, ENTRIES - 1, ENTRIES]
+    assert [step.command.split()[-1] for step in simulation.error.next[:2]] == ["--keep-uncertain", "--drop-uncertain"]
 
 
 @pytest.mark.parametrize(

@@ -67,7 +67,8 @@ def test_the_only_good_copy_is_asked_about_and_finish_would_keep_it(simulation):
     simulation.world.logs_lost.add("m2")
     error = require_error(simulation)
     assert isinstance(error, Refused)
-    assert [step.command.split()[-1] for step in error.next[:2]] == ["--keep-uncertain", "--drop-uncertain"]
+    options = [step.command.split()[-1] for step in error.next if step.verb == "rollback"]
+    assert options == ["--keep-uncertain"], "the log has no uncertain entry to drop"
     assert "finish" not in {step.verb for step in error.next}
     assert "m3" in list_keeping_hosts(simulation)
     assert require_rollback(simulation, keep_uncertain=True) == "m3"
