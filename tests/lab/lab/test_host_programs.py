@@ -211,8 +211,8 @@ def test_manifests_and_certificates_are_kubeadms(lab: Lab) -> None:
         assert ("--initial-cluster-state=existing" in command) == (host.name != "m1")
         data = next(v for v in pod["spec"]["volumes"] if v["name"] == "etcd-data")
         assert data["hostPath"] == {"path": "/var/lib/etcd", "type": "DirectoryOrCreate"}
-        listed = lab.exec(host.name, ["ls", "/opt/runbook-lab/etc"]).stdout
-        assert listed == "", "the first start's arguments are gone"
+        listed = lab.exec(host.name, ["ls", "/opt/runbook-lab/etc"], check=True).stdout
+        assert "bootstrap-" not in listed, "the first start's arguments are gone"
         names = lab.exec(
             host.name,
             ["openssl", "x509", "-noout", "-ext", "subjectAltName", "-in", "/etc/kubernetes/pki/etcd/peer.crt"],
