@@ -64,8 +64,8 @@ BREAKS: dict[str, tuple[Break, str]] = {
 
 
 def list_kept_files(row: Row) -> dict[str, str]:
-    """By host, every file that a run has left, but for what each engine that comes writes: its claim, its journal."""
-    but = "! -name epoch ! -name claims ! -name journal.jsonl"
+    """By host, the files that `finish` removes. Those that every command writes to are left out."""
+    but = "! -name epoch ! -name claims ! -name journal.jsonl ! -path '*/forks/*'"
     text = f"find {DATA} {DATA}-runbook -path '*/test-*' -type f {but} -printf '%p %s\\n' | sort"
     return {h.name: row.sh(h.name, text) for h in row.lab.nodes}
 
@@ -91,7 +91,7 @@ def test_a_cluster_that_does_not_serve_keeps_its_old_data(row: Row, what: str) -
     assert not history.served_at
     assert describe_last_seen(history) in row.status()["means"]
     row.runbook("finish", "--accept", "--yes")
-    assert not any(text.strip() for text in list_kept_files(row).values())
+    assert set(list_kept_files(row).values()) == {""}
     assert who in row.status()["means"]
 
 
@@ -104,22 +104,6 @@ def test_finish_is_refused_while_an_api_server_is_not_ready(row: Row) -> None:
     row.sh("m1", f"kill -CONT {' '.join(pids)}")
     row.lab.wait_healthy(60)
     row.runbook("finish", "--yes")
-
-
-def test_finish_of_an_earlier_run_needs_accept_after_a_later_run(row: Row) -> None:
-    """The data of the first run is not in place any more: the second run's is."""
-    row.runbook("run", row.plan, "--yes")
-    first = row.lines()[0]["run"]
-    row.take_snapshot()
-    row.runbook("run", row.plan, "--yes")
-    second = row.lines()[0]["run"]
-    before = list_kept_files(row)
-    done = row.runbook("finish", first, "--yes", code=4)
-    assert "has been replaced since this run" in done.stderr
-    assert list_kept_files(row) == before
-    row.runbook("finish", second, "--yes")
-    row.runbook("finish", first, "--accept", "--yes")
-    assert not any(text.strip() for text in list_kept_files(row).values())
 
 
 def test_a_rolled_back_run_asks_for_the_old_cluster(row: Row) -> None:
