@@ -103,7 +103,7 @@ def is_refused(guard, fault, trial, *, with_other_checks):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("reference", "path"), list(list_cases()))
-def test_a_guard_that_blocks_still_blocks_with_less_evidence(reference, path, tmp_path, monkeypatch, record_property):
+def test_a_guard_that_blocks_still_blocks_with_less_evidence(reference, path, tmp_path, monkeypatch):
     guard = GUARDS[reference]
     fault = faults.of_case(path) if path else faults.GUARDED[reference].build(faults.FaultSetup(tmp_path, monkeypatch))
     asked = {}
@@ -121,7 +121,6 @@ def test_a_guard_that_blocks_still_blocks_with_less_evidence(reference, path, tm
     trials = [Trial(host, question, failure) for host, question in questions for failure in FAILURES]
     if not TRIES_ALL:
         trials = random_for(path.name if path else reference).sample(trials, min(len(trials), TRIALS_PER_CASE))
-    record_property("trials", len(trials))
     passed = []
     for trial in trials:
         if (reference, trial.host) in EXCEPTIONS:
