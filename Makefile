@@ -188,7 +188,7 @@ tools: setup ## download the programs that the lab runs
 stores: setup ## install the object stores that the tests start (S3 needs micromamba, GCS Go, Azure npm)
 	$(BIN)/python -m tests.integration.stores.building
 
-kube-apiserver: setup ## install the kube-apiserver that drills and their tests use (needs micromamba)
+kube-apiserver: setup ## install the real API server that drills and some labs use (needs micromamba)
 	$(BIN)/python -m tests.cluster.real apiserver $(KUBERNETES_OPTION)
 
 etcd-3.6: setup ## build etcd 3.6 from its Go modules (needs Go or micromamba)

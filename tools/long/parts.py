@@ -20,7 +20,7 @@ NAMES = (*TARGETS, *DRAWN)
 NEEDS = {
     "samples": ("lab-tools", "stores"),
     **dict.fromkeys(("labs", "kills", "faults", "compat"), ("lab-tools",)),
-    BY_FOLDER: ("lab-tools", "stores", "real-tools"),
+    BY_FOLDER: ("lab-tools", "stores"),
     "real": ("real-tools",),
 }
 """The targets that install a part's programs. Their time does not count."""

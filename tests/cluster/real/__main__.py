@@ -47,7 +47,7 @@ def main(argv: list[str]) -> int:
         ("build", "build what the cluster is made of"),
         ("up", "boot the cluster"),
         ("run", "run scenarios"),
-        ("apiserver", "get only kube-apiserver, for drills"),
+        ("apiserver", "get only kube-apiserver, the controller manager and kubectl, for drills and labs"),
     ):
         each = verbs.add_parser(verb, help=what)
         default = DEFAULT if verb == "apiserver" else NEWEST

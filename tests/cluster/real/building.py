@@ -24,6 +24,7 @@ NEWEST_ETCD = "3.7"
 KUBERNETES = tuple(releases.PACKAGE_OF)
 ON_HOSTS = ("kubeadm", "kubelet", "kubectl", "crictl", *gobuild.CONTAINERD.packages)
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
+OF_A_REAL_API = ("kube-apiserver", "kube-controller-manager", "kubectl")
 PACKAGES = ["containerd", "containernetworking-plugins", "iptables", "runc", "systemd"]
 PAUSE_IMAGE = "registry.k8s.io/pause:3.10.1"
 ROOM = {"building": 10, "running": 3}
@@ -78,12 +79,12 @@ def lab_tools(etcd: str) -> toolchain.Toolchain:
 
 
 def apiserver(kubernetes: str = releases.DEFAULT) -> Path:
-    """Get only kube-apiserver, and put it where drills look for it. Raises MissingProgram."""
+    """Get the programs of a lab's real API, and put kube-apiserver where drills look for it. Raises MissingProgram."""
     target = cached_apiserver()
     target.parent.mkdir(parents=True, exist_ok=True)
-    if _lacking(kubernetes, [target.name]):  # a build of another version holds this lock for half an hour
+    if _lacking(kubernetes, OF_A_REAL_API):  # a build of another version holds this lock for half an hour
         with locked(cache_dir() / "real"):
-            _kubernetes(kubernetes, [target.name])
+            _kubernetes(kubernetes, OF_A_REAL_API)
     with locked(program(kubernetes, target.name).parent):
         shutil.copy(program(kubernetes, target.name), target.with_suffix(".new"))
         return target.with_suffix(".new").replace(target)

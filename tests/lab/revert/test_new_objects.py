@@ -24,7 +24,7 @@ from tests.support.repair_kills import killed_at_a_new_moment
 
 pytestmark = [
     *(pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(1800)),
-    pytest.mark.skipif(not BUILT, reason="needs Kubernetes: python -m tests.cluster.real build"),
+    pytest.mark.skipif(not BUILT, reason="needs `make kube-apiserver`"),
 ]
 KINDS = "configmaps,secrets,services,deployments,networkpolicies,resourcequotas,validatingwebhookconfigurations"
 

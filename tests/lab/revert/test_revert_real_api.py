@@ -21,7 +21,7 @@ from tests.unit.revert.test_helm import MARKS, make_chart, make_record
 
 pytestmark = [
     *(pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)),
-    pytest.mark.skipif(not BUILT, reason="needs Kubernetes: python -m tests.cluster.real build"),
+    pytest.mark.skipif(not BUILT, reason="needs `make kube-apiserver`"),
 ]
 EDITED = "object-10"
 

@@ -21,7 +21,7 @@ from tests.support.patience import eventually
 
 pytestmark = [
     *(pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(900)),
-    pytest.mark.skipif(not BUILT, reason="needs Kubernetes: python -m tests.cluster.real build"),
+    pytest.mark.skipif(not BUILT, reason="needs `make kube-apiserver`"),
 ]
 
 

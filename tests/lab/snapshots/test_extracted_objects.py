@@ -191,9 +191,7 @@ WITH_A_VOLUME = f"""---
 """
 
 
-@pytest.mark.skipif(
-    not CONTROLLERS.exists(), reason="needs kube-controller-manager: python -m tests.cluster.real build"
-)
+@pytest.mark.skipif(not CONTROLLERS.exists(), reason="needs `make kube-apiserver`")
 def test_a_deleted_namespace_with_real_controllers(api: Api) -> None:
     controllers = "namespace,serviceaccount,root-ca-cert-publisher,endpoint,endpointslice,persistentvolume-binder"
     flags = ("--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false", "--root-ca-file=ca.crt")

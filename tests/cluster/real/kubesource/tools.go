@@ -1,6 +1,6 @@
 //go:build tools
 
-// Package tools names the programs that `python -m tests.real build` builds, so that `go mod tidy` keeps what they need.
+// Package tools names the programs that `python -m tests.cluster.real build` builds, so that `go mod tidy` keeps what they need.
 package tools
 
 import (
