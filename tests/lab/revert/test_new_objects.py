@@ -68,6 +68,7 @@ class Shop:
 
     team: SyncedTeam
     responder: LabDriver
+    first_change: str = ""
 
     def sync(self, *bodies: dict) -> tuple[str, ...]:
         """Apply the objects, and return the options that select those writes."""
@@ -126,7 +127,7 @@ def open_shop(responder: LabDriver) -> Shop:
     shop = Shop(SyncedTeam(partial(kubectl, responder.lab), unique("shop")), responder)
     shop.team("create", "namespace", shop.team.name)
     shop.team("wait", "--for=create", "sa/default", "--timeout=60s")
-    shop.sync(make_settings("prices", "good"), make_reader("web", "prices"))
+    _, shop.first_change = shop.sync(make_settings("prices", "good"), make_reader("web", "prices"))
     return shop
 
 
@@ -146,6 +147,7 @@ def test_new_objects_go_although_a_new_webhook_blocks_and_a_rollback_brings_them
         make_broken_webhook(shop.team.name),
     )
     bad = shop.read_state()
+    change += ("--keep", shop.first_change)  # the log's times are so coarse that the two syncs may seem related
 
     revert(shop.responder, *change, "-o", plan := shop.responder.plan)
     assert f"- secret/{shop.team.name}/token" in run(shop.responder, "preview", "--check", "--explain", plan)

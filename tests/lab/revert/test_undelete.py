@@ -60,11 +60,11 @@ def test_one_command_with_one_host_and_no_backup(responder: LabDriver) -> None:
 @pytest.mark.long
 def test_the_advice_corrects_a_typo_and_repeating_the_undelete_changes_nothing(responder: LabDriver) -> None:
     def first_advice(*words: str, code: int) -> list[str]:
-        done = responder.runbook(*words, "--output=json", code=code)
+        done = responder.runbook(*words, code=code)
         return shlex.split(json.loads(done.stdout.splitlines()[-1])["next"][0])[1:]
 
     delete(responder)
-    corrected = first_advice("undelete", "ns/shpo", *responder.logins(hosts="m1"), "--yes", code=3)
+    corrected = first_advice("undelete", "ns/shpo", *responder.logins(hosts="m1"), "--output=json", "--yes", code=3)
     agreed = first_advice(*corrected, code=2)
     responder.runbook(*agreed)
     print(responder.runbook(*agreed).stdout)
