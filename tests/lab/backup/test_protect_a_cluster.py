@@ -3,6 +3,7 @@
 import json
 import re
 import shlex
+from pathlib import Path
 
 import pytest
 
@@ -18,10 +19,10 @@ def test_three_commands_give_snapshots_bundles_a_log_a_drill_and_metrics(fresh_l
     places = ("--store", tmp_path / "store", "--metrics", tmp_path / "metrics")
     responder.runbook("init", "--kind=backup", *login(responder.lab), *places, "-o", responder.plan)
     responder.runbook("snapshot", "save", responder.plan)
-    written = json.loads(
-        responder.runbook("snapshot", "schedule", responder.plan, "-o", tmp_path / "units", "--output=json").stdout
-    )
-    responder.runbook(*shlex.split(written["next"][0])[1:])
+    script = Path(responder.document("snapshot", "schedule", responder.plan, "-o", tmp_path / "units")["script"])
+    # The script would install services outside the lab, so only its command for the drill is typed.
+    _, *words = shlex.split(re.search(r"as_service_user (.* drill fetch-etcd .*) \|\|", script.read_text())[1])
+    responder.runbook(*words)
     for service in (tmp_path / "units").glob("*.service"):
         _, *words = shlex.split(re.search("ExecStart=(.*)", service.read_text())[1])
         responder.runbook(*words, *["--once"] * ("follow" in words))

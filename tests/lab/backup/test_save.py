@@ -189,6 +189,13 @@ def progress(responder: LabDriver, said: str) -> list[str]:
     return [line for line in said.partition("Error: ")[0].splitlines() if responder.backup.name not in line]
 
 
+def list_attempts(url: str, mount_options: str) -> list[str]:
+    """Return the progress that such a store causes. A full one is pruned if the members agree about their data."""
+    if mount_options == "ro":
+        return []
+    return ["asking the members", f"{url} is full: removing what the plan does not keep"]
+
+
 def test_the_store_is_asked_before_any_host(responder: LabDriver) -> None:
     responder.store.rmdir()
     done = responder.save(code=3)
@@ -208,7 +215,7 @@ def test_a_store_that_takes_nothing_is_found_out_before_any_host_has_work(
     finally:
         subprocess.run(["umount", str(responder.store)], check=True)
     assert f"file://{responder.store}: {says}" in done.stderr
-    assert not progress(responder, done.stderr)
+    assert progress(responder, done.stderr) == list_attempts(f"file://{responder.store}", options)
 
 
 @pytest.mark.parametrize(("options", "says"), [("ro", "Read-only file system"), ("size=256k", "No space left")])
@@ -225,7 +232,7 @@ def test_a_node_that_takes_nothing_is_found_out_before_any_host_has_work(
         responder.lab.exec("m3", ["sh", "-c", "umount /var/lib/backups && rm -r /var/lib/backups"], check=True)
     assert "host://m3/var/lib/backups: " in done.stderr
     assert says in done.stderr
-    assert not progress(responder, done.stderr)
+    assert progress(responder, done.stderr) == list_attempts("host://m3/var/lib/backups", options)
 
 
 def test_a_full_disk_on_the_host(responder: LabDriver) -> None:

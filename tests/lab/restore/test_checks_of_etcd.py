@@ -421,7 +421,7 @@ def test_the_changes_since_the_snapshot_are_counted_as_the_loss(lab: Lab, plan: 
     assert "dated" not in told_.data
     assert "2 created (1 persistentvolume, 1 things.x.io object)" in told_.saw
     assert "1 deleted (1 persistentvolume)" in told_.saw
-    assert "things.x.io 1" in told_.saw.partition("changed ")[2]
+    assert "1 changed (1 things.x.io object)" in told_.saw
     assert created.saw.endswith("pv-new")
     assert deleted.saw.endswith("pv-old")
 
@@ -469,6 +469,9 @@ def test_an_unknown_host_key_and_a_user_who_is_not_root(lab: Lab, plan: Plan, tm
 
 # --- the serving cluster ---
 
+OF_THE_DATA = ("EtcdHealthy", "ServesRestoredData")
+"""The checks that fail on a cluster which was not restored."""
+
 
 def every_pod_is_ready(lab: Lab, plan: Plan) -> None:
     """Earlier tests unplugged hosts: what crashed then starts again after a back-off that doubles."""
@@ -479,14 +482,13 @@ def every_pod_is_ready(lab: Lab, plan: Plan) -> None:
         time.sleep(0.5)
 
 
-def test_a_cluster_that_was_not_restored_fails_only_the_check_of_etcd(lab: Lab, plan: Plan) -> None:
+def test_a_cluster_that_was_not_restored_fails_only_the_checks_of_the_data(lab: Lab, plan: Plan) -> None:
     good = replace(plan, verify=Verify(secrets=("default/known",), rbac=("clusterrole/cluster-admin",)))
     every_pod_is_ready(lab, plan)
     found = survey(lab, good, "verify")
-    # Nothing was restored here, and that is what the proof says.
-    assert unexpected_findings(found) == {("EtcdHealthy", node.name, "blocks") for node in plan.nodes}
+    assert unexpected_findings(found) == {(check, node.name, "blocks") for check in OF_THE_DATA for node in plan.nodes}
     status = json.loads(LabDriver(lab, Path()).etcdctl("m1", "member", "list", "-w", "json"))
-    assert all(f"{status['header']['cluster_id']:x}" in f.saw for f in found if f.severity is Severity.BLOCKS)
+    assert all(f"{status['header']['cluster_id']:x}" in f.saw for f in only(found, "EtcdHealthy"))
 
 
 def test_verification_finds_a_missing_pod_secret_and_role(lab: Lab, plan: Plan) -> None:
@@ -496,7 +498,7 @@ def test_verification_finds_a_missing_pod_secret_and_role(lab: Lab, plan: Plan) 
         lab.exec("m2", ["mv", f"{M}/kube-scheduler.yaml", f"{M}/.s"], check=True)
         gone = ["sh", "-c", "! crictl ps -o json | grep -q '\"kube-scheduler\"'"]
         eventually("the scheduler is gone", lambda: lab.exec("m2", gone).returncode == 0)
-        checks = [c for c in all_checks("verify") if c.id() != "EtcdHealthy"]
+        checks = [c for c in all_checks("verify") if c.id() not in OF_THE_DATA]
         eventually(
             "its pod is missing",
             lambda: (

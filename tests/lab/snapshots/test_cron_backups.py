@@ -44,7 +44,10 @@ def test_triage_finds_the_newest_good_backup_by_itself(responder):
     assert "backup-old" in [problem["id"] for problem in healthy["problems"]]
     assert "04-09.db.gz" not in json.dumps(healthy)  # only reading it would show its fault
     on(responder, "m1", f"{DESTROY}; systemctl start kubelet")
-    for given in (["--snapshot", "typo.db"], ["--snapshot", "host://10.0.1.10/opt/backup/"], []):
+    with_typo = run_for_json(responder, "triage", "-o", responder.home / "ways", "--snapshot", "typo.db")
+    (held_back,) = (way for way in with_typo["ways"] if way["id"] == "snapshot")
+    assert "typo.db" in held_back["why_not"], "the backup that was meant may be newer"
+    for given in (["--snapshot", "host://10.0.1.10/opt/backup/"], []):
         found = run_for_json(responder, "triage", "-o", responder.home / "ways", *given)
         assert found["recommended"] == "snapshot"
         plan = Path(found["ways"][0]["plan"])
@@ -199,6 +202,6 @@ def test_triage_leads_from_a_reset_host_to_a_snapshot_and_a_copy_of_pki(responde
     advice = shlex.split(report["ways"][0]["steps"][0]["command"])
     responder.runbook(*advice[1:], cwd=responder.home)
     plan = responder.home / "new-machines.yaml"
-    assert "edits by hand are lost" in " ".join(responder.runbook("preview", plan).stdout.split())
+    assert "the manifests are new" in " ".join(responder.runbook("preview", plan).stdout.split())
     responder.runbook("run", plan, "--yes")
     assert on(responder, "m1", "cat /etc/kubernetes/pki/ca.key") == key
