@@ -16,6 +16,7 @@ from tests.lab.messages import mentions
 from tests.support.driver.lab import LabDriver
 from tests.support.driver.witness import BUMP
 from tests.support.errors import next_steps
+from tests.support.journal_commands import begins
 
 pytestmark = pytest.mark.lab
 
@@ -147,7 +148,7 @@ def test_a_bump_found_too_small_in_the_outage_halts(responder: LabDriver) -> Non
     least = responder.revision("m1")
     responder.write_plan(cluster={"bumpRevision": 1000})  # an idle lab renews Leases meanwhile
     err = responder.during(
-        ("run", responder.plan, "--yes"), ends_the_checks, lambda: responder.lab.fill(objects=1200), code=4
+        ("run", responder.plan, "--yes"), begins("StopApiServers"), lambda: responder.lab.fill(objects=1200), code=4
     ).stderr
     assert "bumpRevision" in err
     assert "runbook rollback" in err

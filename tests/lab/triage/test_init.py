@@ -69,7 +69,7 @@ def test_a_dead_lab_with_a_host_that_is_off(responder: LabDriver) -> None:
     text = responder.plan.read_text()
     assert re.search(r"m1; [^;]*\(connection refused\)", text), "why its etcd is silent"
     assert re.search(r"\(m1(, m2)?: ", text), "why no API server has named the workers"
-    assert re.search(r" \d+; .* \d+ \+ .* = \d+", text), "the revision in the dead members' data, and the restored one"
+    assert re.search(r"the data of the stopped members has at least revision \d+", text)
     refused = responder.runbook("init", *arguments(responder), code=2)
     assert "--force" in refused.stderr
 
