@@ -354,7 +354,8 @@ def test_members_advertised_on_the_loopback(fresh_lab: Up, tmp_path: Path) -> No
     for host in responder.lab.nodes:
         edit(responder.lab, host.name, "etcd.yaml", lambda p: p.flag("advertise-client-urls", "https://127.0.0.1:2379"))
     said = init(responder, code=3)
-    assert all(f"{h.ip}: --advertise-client-urls is https://127.0.0.1:2379" in said for h in responder.lab.nodes), said
+    for host in responder.lab.nodes:
+        assert f"{host.ip}: --advertise-client-urls in /etc/kubernetes/manifests/etcd.yaml is https://127.0.0.1" in said
 
 
 # --- what is no reason to refuse ---

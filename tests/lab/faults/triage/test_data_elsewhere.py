@@ -1,5 +1,7 @@
 """The data looks lost, but is elsewhere. The printed commands bring back every write."""
 
+import re
+
 import pytest
 
 from runbook.lab.handle import WAL_DIR
@@ -74,7 +76,14 @@ def test_the_old_data_that_a_restore_kept_is_offered_as_a_source(up: Up, wal_dir
     responder.runbook("run", responder.write_plan(paths={"walDir": wal_dir}), "--yes")
     do(responder, "stop m1")
     on(responder, f"rm -rf /var/lib/etcd/member {WAL_DIR}/*")
-    found = follow(responder, "survivor")
+    found = responder.triage("-o", "plans")
+    assert found["recommended"] == "snapshot", "the old data has the writes that the restore has given up"
     assert found["ways"]["snapshot"]["source"].endswith("/snapshot.db")
-    assert "were only in the log" not in found["ways"]["survivor"]["loses"], "its log was found too"
+    (old_data,) = re.findall(r"member://\S+", found["ways"]["snapshot"]["loses"])
+
+    named = responder.triage("-o", "named", "--snapshot", old_data)
+    way = named["ways"][named["recommended"]]
+    assert way["source"] == old_data
+    assert "were only in the log" not in way["loses"], "its log was found too"
+    responder.follow(way)
     responder.assert_whole()
