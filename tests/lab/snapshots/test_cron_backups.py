@@ -46,7 +46,7 @@ def test_triage_finds_the_newest_good_backup_by_itself(responder):
     on(responder, "m1", f"{DESTROY}; systemctl start kubelet")
     with_typo = run_for_json(responder, "triage", "-o", responder.home / "ways", "--snapshot", "typo.db")
     (held_back,) = (way for way in with_typo["ways"] if way["id"] == "snapshot")
-    assert "typo.db" in held_back["why_not"], "the backup that was meant may be newer"
+    assert held_back["why_not"] == "the source that you named may be newer"
     for given in (["--snapshot", "host://10.0.1.10/opt/backup/"], []):
         found = run_for_json(responder, "triage", "-o", responder.home / "ways", *given)
         assert found["recommended"] == "snapshot"
