@@ -1,7 +1,5 @@
 """The data looks lost, but is elsewhere. The printed commands bring back every write."""
 
-import re
-
 import pytest
 
 from runbook.lab.handle import WAL_DIR
@@ -79,11 +77,7 @@ def test_the_old_data_that_a_restore_kept_is_offered_as_a_source(up: Up, wal_dir
     found = responder.triage("-o", "plans")
     assert found["recommended"] == "snapshot", "the old data has the writes that the restore has given up"
     assert found["ways"]["snapshot"]["source"].endswith("/snapshot.db")
-    (old_data,) = re.findall(r"member://\S+", found["ways"]["snapshot"]["loses"])
-
-    named = responder.triage("-o", "named", "--snapshot", old_data)
-    way = named["ways"][named["recommended"]]
-    assert way["source"] == old_data
-    assert "were only in the log" not in way["loses"], "its log was found too"
-    responder.follow(way)
+    (old_data,) = (copy for copy in found["copies"] if copy["kind"] == "set-aside")
+    assert old_data["state"] == "verified", "its log was found too"
+    responder.follow(old_data)
     responder.assert_whole()
