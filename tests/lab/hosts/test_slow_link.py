@@ -52,11 +52,14 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize(
-    ("cure", "name"),
-    [("undelete", "ns/shop ns/blog"), ("undelete", "configmap/kubeadm-config"), ("point-in-time", "namespace/shop")],
+    ("cure", "name", "warns"),
+    [
+        pytest.param("undelete", "ns/shop ns/blog", False, id="two namespaces"),
+        pytest.param("undelete", "configmap/kubeadm-config", True, id="one object"),
+        pytest.param("point-in-time", "namespace/shop", True, id="a point in time"),
+    ],
 )
-def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, cure, name):
-    """An undelete does not warn if all members have confirmed its only copy in time."""
+def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, cure, name, warns):
     responder = LabDriver(lab := fresh_lab(nodes=3), tmp_path)
     packed = production_data.gzipped(lab, production_data.fill(lab, 40))
     before = content_hash(responder, "m1")
@@ -73,9 +76,7 @@ def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, c
         while not running.done() and bytes_moved(lab) < began + packed / 4:
             time.sleep(0.1)
         responder.etcdctl("m1", "compact", "--physical", str(responder.revision("m1")))
-        done = running.result()
-    if cure == "point-in-time":
-        assert "has just compacted" in done.stderr
+        assert ("has just compacted" in running.result().stderr) == warns
     assert kubectl(lab, "get", "-nkube-system", *name.split())
     assert content_hash(responder, "m1") == before
     if cure == "undelete":
