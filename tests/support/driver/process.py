@@ -51,6 +51,10 @@ class ProcessDriver(Driver):
         process = self.popen(*args, cwd=cwd)
         try:
             out, err = process.communicate(timeout=timeout or self.time_limit)
+        except subprocess.TimeoutExpired as error:
+            printed = (error.stderr or b"").decode(errors="replace")
+            error.add_note(f"The command had printed:\n{printed}")
+            raise
         finally:
             process.kill()  # It has a session of its own, so Ctrl-C does not reach it.
         return TypedCommand(args, process.returncode, out, err)
