@@ -178,7 +178,7 @@ def test_compacted_meanwhile(responder: RealDriver) -> None:
         while not running.done() and slow_line.bytes_moved(lab) < began + packed / 4:
             time.sleep(0.1)
         compact(lab)
-        assert "has just compacted" in running.result().stderr
+        assert "has just compacted" not in running.result().stderr, "all members confirmed the copy before it began"
     assert till() == before
     responder.runbook("finish", "--yes")
 

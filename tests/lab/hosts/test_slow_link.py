@@ -60,6 +60,10 @@ def test_the_third_disk_comes_back_although_the_line_is_cut(fresh_lab, tmp_path)
     ],
 )
 def test_a_compaction_during_the_first_copy_loses_nothing(fresh_lab, tmp_path, cure, name, warns):
+    """For namespaces, triage's plan takes one copy that all members have confirmed, so nothing is in doubt.
+
+    The other plans name a moment with `until=`. They compare the members after the compaction, and warn of that.
+    """
     responder = LabDriver(lab := fresh_lab(nodes=3), tmp_path)
     packed = production_data.gzipped(lab, production_data.fill(lab, 40))
     before = content_hash(responder, "m1")

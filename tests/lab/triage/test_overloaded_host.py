@@ -12,7 +12,8 @@ from tests.support.driver.witness import BUMP
 from tests.support.throttling import throttled
 
 pytestmark = [pytest.mark.lab, pytest.mark.long, pytest.mark.timeout(3600)]
-FRACTIONS_OF_A_CORE = (0.025, 0.017, 0.012)
+FRACTIONS_OF_A_CORE = (0.1, 0.07, 0.05, 0.035, 0.025, 0.017, 0.012)
+"""The test takes the first at which triage sees the overload. On a slow machine, etcd cannot serve with the last."""
 
 
 def type_command(responder, line):
