@@ -2,11 +2,12 @@
 
 Every test has exactly one. A fast test belongs to `make test`, a slow one to `make test-more`. A lab is expensive, so a
 test on a lab is a long one unless it has the marker ``in_ci``. So is a test with a marker in ``LONG_MARKERS``.
-`make release-gate` chooses among the long tests that have the marker ``gate``, and `make soak` draws from the rest.
+`make release-gate` chooses among the long tests by their markers and folders, and `make soak` draws from the rest.
 """
 
 import contextlib
 import fcntl
+import functools
 import os
 import re
 import sys
@@ -40,7 +41,13 @@ def target_of(item: pytest.Item) -> str:
         return MORE if "in_ci" in marks else LONG
     # `make test` collects only tests/unit and the demo's story.
     elsewhere = item.path.is_relative_to(_HOME) and not item.path.is_relative_to(_HOME / "unit") and "demo" not in marks
-    return MORE if elsewhere or marks & {"slow", "stores"} else TEST
+    return MORE if elsewhere or marks & {"slow", "stores"} or _is_slow_as_a_whole(item.path) else TEST
+
+
+@functools.cache
+def _is_slow_as_a_whole(file: Path) -> bool:
+    """`make test` does not even import such a file."""
+    return bool(re.search(r"^pytestmark = .*\bmark\.slow\b", file.read_text(encoding="utf-8"), re.MULTILINE))
 
 
 def _never_in_ci(item: pytest.Item) -> bool:
@@ -97,6 +104,8 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
         return None if str(path) in listing.read_text().splitlines() else True
     if _is_lab_of_ci(config) and path.match("test_*.py") and path.is_relative_to(_HOME):
         return None if _mentions(path, "in_ci") else True
+    if config.getoption("target") == TEST and path.match("test_*.py") and _is_slow_as_a_whole(path):
+        return True
     return None
 
 

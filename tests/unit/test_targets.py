@@ -107,3 +107,12 @@ def test_the_cost_of_a_file_includes_its_child_processes(tmp_path):
     assert found["test_idle.py"].tests == 2
     _heading, first = costs.list_most_expensive({"a.py": costs.Cost(1), "b.py": costs.Cost(2)}, count=1)
     assert first.endswith("b.py")
+
+
+@pytest.mark.slow
+def test_make_test_does_not_import_a_file_that_is_slow_as_a_whole(tmp_path):
+    (tmp_path / "test_fast.py").write_text("def test_fast(): pass")
+    (tmp_path / "test_slow.py").write_text("import pytest\npytestmark = pytest.mark.slow\nraise SystemError")
+    done = run_pytest(tmp_path, "--target=test")
+    assert done.returncode == 0, done.stdout
+    assert "test_fast PASSED" in done.stdout
