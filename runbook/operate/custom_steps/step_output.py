@@ -36,7 +36,7 @@ class OutputRecorder:
 def with_live_output(action: Action, logs: StepLogs, host: str, key: str) -> Command:
     """Return the command so that its file follows its output while it runs."""
     if not isinstance(action, Command):
-        raise TypeError("an own step uploads nothing")
+        raise TypeError("a custom step uploads nothing")
     return replace(action, on_output=partial(logs.write, host, key))
 
 

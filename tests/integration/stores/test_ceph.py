@@ -14,7 +14,7 @@ from runbook.snapshots.stores.buckets import PART_BYTES, ObjectStorage
 from runbook.snapshots.stores.upload import SnapshotMetadata, upload_snapshot
 from tests.integration.stores.ceph import Ceph
 from tests.integration.stores.conftest import access
-from tests.integration.stores.kit import NAME, pieces, told
+from tests.integration.stores.store_calls import NAME, pieces, told
 from tests.support.objects import run_for_json
 from tests.support.snapshot_file import keyspace, snapshot
 

@@ -11,9 +11,9 @@ import pytest
 from runbook.plan.plan import StoreLocation
 from runbook.snapshots.stores.buckets import ObjectStorage
 from tests.integration.stores.conftest import Site
-from tests.integration.stores.kit import NAME, everything, pieces, told
 from tests.integration.stores.servers import BUCKET, S3, Azure, closed_port
 from tests.integration.stores.signing import azure_token
+from tests.integration.stores.store_calls import NAME, everything, pieces, told
 from tests.integration.stores.wire import wire
 from tests.support.golden import golden
 

@@ -18,9 +18,9 @@ import pytest
 from runbook.snapshots.stores.base import AlreadyThere, NotThere, StoreTrouble
 from runbook.snapshots.stores.buckets import ObjectStorage
 from tests.integration.stores.conftest import Site, access, case
-from tests.integration.stores.kit import NAME, pieces, told
 from tests.integration.stores.servers import KINDS, Server
 from tests.integration.stores.signing import Refused
+from tests.integration.stores.store_calls import NAME, pieces, told
 from tests.integration.stores.wire import wire
 from tests.support.golden import golden
 from tests.support.waits import set_waits

@@ -15,20 +15,20 @@ from runbook.plan.finding import Finding
 from runbook.plan.plan import Cluster, CustomCheck, Plan, Snapshot, Tools, Verify
 from runbook.restore.checks.preflight import host_locks
 from tests.lab.messages import mentions
-from tests.support import lab_checks as kit
+from tests.support import lab_checks
 from tests.support.check_lists import all_checks
 from tests.support.lab_checks import M, etcdctl, unexpected_findings
 from tests.support.patience import eventually
 
 pytestmark = pytest.mark.lab
-plan = kit.plan
-snapshot = kit.snapshot
+plan = lab_checks.plan
+snapshot = lab_checks.snapshot
 ELSEWHERE = "/root/m"
 
 
 def asked(lab: Lab, plan: Plan, *names: str, group: str = "preflight") -> list[Finding]:
     """What these checks say; the hosts must be reached for any of them."""
-    return kit.survey(lab, plan, group, [c for c in all_checks(group) if c.id() in ("Reachable", *names)])
+    return lab_checks.survey(lab, plan, group, [c for c in all_checks(group) if c.id() in ("Reachable", *names)])
 
 
 @contextlib.contextmanager

@@ -14,7 +14,7 @@ import pytest
 from runbook.lab import Lab
 from runbook.plan.finding import Finding, Severity
 from runbook.plan.plan import Plan, Snapshot, Verify
-from tests.support import lab_checks as kit
+from tests.support import lab_checks
 from tests.support.check_lists import all_checks
 from tests.support.driver.lab import LabDriver
 from tests.support.patience import eventually
@@ -22,8 +22,8 @@ from tests.support.slow_line import slow_line
 from tests.support.waits import set_waits
 
 pytestmark = pytest.mark.lab
-plan = kit.plan
-snapshot = kit.snapshot
+plan = lab_checks.plan
+snapshot = lab_checks.snapshot
 THERE = Path("/opt/backup/etcd.db")
 OF_CONTENT = ("SnapshotWhole", "SnapshotContent", "KnownObjects", "Encryption", "Bump", "WhatIsLost")
 
@@ -49,7 +49,9 @@ def bring(lab: Lab, snapshot: Path) -> None:
 
 
 def asked(lab: Lab, plan: Plan) -> list[Finding]:
-    return kit.survey(lab, plan, checks=[c for c in all_checks("preflight") if c.id() in ("Reachable", *OF_CONTENT)])
+    return lab_checks.survey(
+        lab, plan, checks=[c for c in all_checks("preflight") if c.id() in ("Reachable", *OF_CONTENT)]
+    )
 
 
 def of(found: Sequence[Finding]) -> list[tuple[str, str, Severity, str]]:
@@ -61,15 +63,15 @@ def of(found: Sequence[Finding]) -> list[tuple[str, str, Severity, str]]:
 def test_a_snapshot_on_a_host_gets_the_same_findings_as_a_local_snapshot(
     lab: Lab, plan: Plan, there: Plan, tmp_path: Path
 ) -> None:
-    path = kit.encrypted_snapshot(lab, tmp_path / "enc.db")
+    path = lab_checks.encrypted_snapshot(lab, tmp_path / "enc.db")
     bring(lab, path)
     verify = Verify(secrets=("default/known", "default/none"))
     here = replace(plan, snapshot=Snapshot(str(path), path), verify=verify)
-    with kit.plan_with_encryption(lab, here) as configured:
+    with lab_checks.plan_with_encryption(lab, here) as configured:
         far = replace(there, nodes=configured.nodes, verify=verify)
         plain, found = asked(lab, configured), asked(lab, far)
-    assert kit.unexpected_findings(found) == {("Encryption", "m3", "blocks"), ("KnownObjects", "", "blocks")}
-    assert kit.unexpected_findings(plain) == kit.unexpected_findings(found)
+    assert lab_checks.unexpected_findings(found) == {("Encryption", "m3", "blocks"), ("KnownObjects", "", "blocks")}
+    assert lab_checks.unexpected_findings(plain) == lab_checks.unexpected_findings(found)
     # the living revision grows from one asking to the next
     assert [t for t in of(found) if t[0] != "Bump"] == [t for t in of(plain) if t[0] != "Bump"]
     saw = {f.check: f.saw for f in found}
@@ -77,14 +79,14 @@ def test_a_snapshot_on_a_host_gets_the_same_findings_as_a_local_snapshot(
     assert re.search(r"\d+ .*\(\S+ \d+", saw["SnapshotContent"]), "the keys, and how many of each kind"
     assert any(f.data.get("taken") and "dated" not in f.data for f in found if f.check == "WhatIsLost")
     assert saw["SnapshotWhole"].startswith(f"{THERE}: ")
-    assert not any(kit.SECRET in f.saw + f.do for f in found)
+    assert not any(lab_checks.SECRET in f.saw + f.do for f in found)
 
 
 def test_all_checks_pass_on_a_healthy_snapshot_on_a_host(lab: Lab, there: Plan, snapshot: Path) -> None:
     bring(lab, snapshot)
     plan = replace(there, verify=Verify(secrets=("default/known",), rbac=("clusterrole/cluster-admin",)))
-    found = kit.survey(lab, plan)
-    assert kit.unexpected_findings(found) == set()
+    found = lab_checks.survey(lab, plan)
+    assert lab_checks.unexpected_findings(found) == set()
     assert {f.check for f in found} >= {*OF_CONTENT}
 
 

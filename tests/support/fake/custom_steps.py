@@ -14,7 +14,7 @@ from runbook.plan.custom_step import CustomStep, list_custom_steps
 from runbook.plan.plan import Plan, Worker
 from runbook.plan.step import Command, Result
 from tests.support.fake.hosts import FaultInjector
-from tests.support.fake.shell import Step
+from tests.support.fake.shell import Execution
 from tests.support.fake.world import FakeHost, World
 
 
@@ -63,15 +63,15 @@ class StepLedger:
             host.own_programs["head"] = partial(self._head, host)
             host.own_programs["note"] = partial(self._note, host)
 
-    def _head(self, host: FakeHost, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _head(self, host: FakeHost, argv: list[str], out: list[str], err: list[str]) -> Execution:
         return host.program(["cat", "--", argv[-1]], out, err)
 
-    def _env(self, host: FakeHost, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _env(self, host: FakeHost, argv: list[str], out: list[str], err: list[str]) -> Execution:
         start = argv.index("sh")
         self.variables[host.name] = dict(word.split("=", 1) for word in argv[1:start])
         return host.program(argv[start:], out, err)
 
-    def _note(self, host: FakeHost, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _note(self, host: FakeHost, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield
         self.add(host.name, " ".join(argv[1:]))
         yield

@@ -11,11 +11,11 @@ import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
-from tests.support.fake.shell import Step
+from tests.support.fake.shell import Execution
 
 TORN = "\0torn"
 
-Program = Callable[[list[str], list[str], list[str]], Step]
+Program = Callable[[list[str], list[str], list[str]], Execution]
 
 
 @dataclass(eq=False, slots=True)
@@ -241,7 +241,7 @@ class Files:
 
     # Programs. Each takes its words and returns an exit code; ``yield`` is where it can be stopped.
 
-    def write(self, path: str, text: str) -> Step:
+    def write(self, path: str, text: str) -> Execution:
         """A redirection."""
         yield
         if not self.is_dir(_parent(path)) or self.is_dir(path):
@@ -249,7 +249,7 @@ class Files:
         self._place(path, Node(text, synced=False))
         return 0
 
-    def _mkdir(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _mkdir(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         for path in _operands(argv):
             if self.is_dir(path):
                 continue
@@ -260,7 +260,7 @@ class Files:
             self.make_dirs(path)
         return 0
 
-    def _mv(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _mv(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield
         source, dest = argv[-2:]
         if argv[1] != "-T":
@@ -270,7 +270,7 @@ class Files:
             return 1
         return 0
 
-    def _rm(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _rm(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         flags = "".join(w for w in argv[1:] if w.startswith("-"))
         code = 0
         for path in _operands(argv):
@@ -283,7 +283,7 @@ class Files:
                 self.drop(each)
         return code
 
-    def _rmdir(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _rmdir(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         path = argv[-1]
         if self.below(path):
             err.append(f"rmdir: failed to remove '{path}': Directory not empty\n")
@@ -295,7 +295,7 @@ class Files:
         self.drop(path)
         return 0
 
-    def _cp(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _cp(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         source, dest = argv[-2:]
         content = self.read(source)
         if content is None or not self.is_dir(_parent(dest)):
@@ -308,7 +308,7 @@ class Files:
         self._place(dest, Node(content, owner, synced=False))
         return 0
 
-    def _cmp(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _cmp(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         a, b = self.read(argv[-2]), self.read(argv[-1])
         if a is None or b is None:
@@ -318,7 +318,7 @@ class Files:
             out.append(f"{argv[-2]} {argv[-1]} differ: byte 1, line 1\n")
         return int(a != b)
 
-    def _sync(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _sync(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         code = 0
         for path in (word.rstrip("/") or "/" for word in _operands(argv)):
             if not self.exists(path):
@@ -329,7 +329,7 @@ class Files:
             self.sync(path, whole=argv[1] == "-f")
         return code
 
-    def _stat(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _stat(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         """``stat -c FORMAT -- PATH``, FORMAT of inode, size, birth, and the times of content and inode."""
         yield from ()
         node = self.nodes.get(argv[-1])
@@ -341,7 +341,7 @@ class Files:
         out.append(re.sub("%(.)", lambda m: str(known[m[1]]), argv[2]) + "\n")
         return 0
 
-    def _touch(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _touch(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         path = argv[-1]
         if not self.is_dir(_parent(path)):
             err.append(f"touch: cannot touch '{path}'\n")
@@ -354,7 +354,7 @@ class Files:
             self._place(path, Node(""))
         return 0
 
-    def _ln(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _ln(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield
         source, dest = argv[-2:]
         if self.exists(dest) or self.read(source) is None:
@@ -363,7 +363,7 @@ class Files:
         self._place(dest, self.nodes[source])
         return 0
 
-    def _grep(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _grep(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         text, wanted = self.read(argv[-1]), argv[-2]
         if text is None:
@@ -372,7 +372,7 @@ class Files:
         lines = text.splitlines()
         return int(not (wanted in lines if "x" in argv[1] else any(wanted in line for line in lines)))
 
-    def _find(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _find(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         """``find DIR -mindepth 1 -maxdepth 1 [! -name '.*' ! -name lost+found] -exec mv -t DEST -- {} +``.
 
         ``find DIR ! -type d`` lists the files below a directory.
@@ -396,11 +396,11 @@ class Files:
                 code = 1
         return code
 
-    def _ls(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _ls(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         return 0 if all(self.exists(path) for path in argv[1:]) else 2
 
-    def _cat(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _cat(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         text = self.read(argv[-1])
         if text is None:
@@ -409,13 +409,13 @@ class Files:
         out.append(text)
         return 0
 
-    def _readlink(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _readlink(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         """There are no links here, and what a descriptor holds the shell has told."""
         yield from ()
         out.append(f"{argv[-1]}\n")
         return 0
 
-    def _chown(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _chown(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         path = argv[-1]
         reference = next((w.removeprefix("--reference=") for w in argv if w.startswith("--reference=")), None)
         like = self.nodes.get(reference) if reference is not None else Node(None, argv[-2])
@@ -426,7 +426,7 @@ class Files:
             self.own(each, like.owner)
         return 0
 
-    def _test(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _test(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         words = argv[1:-1] if argv[0] == "[" else argv[1:]
         negate = words[0] == "!"

@@ -9,7 +9,7 @@ from runbook.plan.sequels import fill_upload
 from runbook.plan.step import Action, Command, Result, Target, Upload
 from runbook.plan.transport import HOST_LOCK_PATH, CommandRecorder, FileChunk
 from tests.support.fake.machine import BOOT_ID
-from tests.support.fake.shell import Step
+from tests.support.fake.shell import Execution
 from tests.support.fake.world import FakeHost, World
 
 
@@ -68,7 +68,7 @@ class Job:
         self.over = False
         self.steps = self._steps()
 
-    def _steps(self) -> Step:
+    def _steps(self) -> Execution:
         if isinstance(self.action, Upload):
             made = fill_upload(self.action, self._printed)
             if isinstance(made, Result):
@@ -83,7 +83,7 @@ class Job:
             job.step()
         return job.result()
 
-    def _receive(self, upload: Upload) -> Step:
+    def _receive(self, upload: Upload) -> Execution:
         text = upload.content.decode() if upload.content is not None else f"snapshot {upload.source}"
         if upload.source_node:  # a copy of the file on that node
             if not self.host.world.hosts[upload.source_node].reachable:

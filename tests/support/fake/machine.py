@@ -22,7 +22,7 @@ from runbook.restore.custom_steps import OWN_KUBECONFIG
 from runbook.snapshots.etcd_files.wal.records import ADD_NODE
 from runbook.snapshots.members import remote_database, remote_reader
 from tests.support.fake.files import TORN, Files, Program
-from tests.support.fake.shell import Shell, Step
+from tests.support.fake.shell import Execution, Shell
 from tests.support.snapshot_file import keyspace
 from tests.support.wal import LogFiles, put
 
@@ -209,7 +209,7 @@ class FakeHost(Files):
 
     # Programs.
 
-    def program(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def program(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         """Interpret one command's real argv; a generator."""
         if argv[0] == "nice":
             argv = argv[3:]
@@ -225,25 +225,25 @@ class FakeHost(Files):
             raise AssertionError(f"the fake does not know {argv}")
         return run(argv, out, err)
 
-    def _not_found(self) -> Step:
+    def _not_found(self) -> Execution:
         yield from ()
         return 127
 
-    def _gather(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _gather(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         for name in args[2::2]:
             yield
             self.put(f"{args[0]}/{name}", name, synced=True)
         return 0
 
-    def _run_sed(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_sed(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         """The search for a manifest with another name. Here, all have kubeadm's."""
         yield from ()
         assert argv[1] == "-nE"
         return 0
 
-    def _run_sh(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_sh(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         text, args = argv[2], argv[4:]
-        native: dict[str, Callable[[list[str], list[str], list[str]], Step]] = {
+        native: dict[str, Callable[[list[str], list[str], list[str]], Execution]] = {
             scripts.AWAIT: self._await,
             scripts.CLEAR_ALARMS: self._clear_alarms,
             scripts.LEADER_LAST: self._pace,
@@ -283,13 +283,13 @@ class FakeHost(Files):
         err += shell.err
         return code
 
-    def _log_position(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _log_position(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         if data := self.read(f"{args[0]}/0.wal"):
             out.append(f"{data.replace(' ', '-')}:{self.world.client_writes[data]}\n")
         return 0
 
-    def _log_writes(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _log_writes(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         wal_dir, pattern, *positions = args
         data = self.read(f"{wal_dir}/0.wal") or ""
@@ -299,7 +299,7 @@ class FakeHost(Files):
             out.append("written\n")
         return 0
 
-    def _send_transaction(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _send_transaction(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         """A line that writes succeeds only once, and the line after it only from then on."""
         yield
         world, line_number = self.world, int(args[1])
@@ -321,33 +321,33 @@ class FakeHost(Files):
         yield
         return 0
 
-    def _who_holds_it(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _who_holds_it(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         lock = self.read(args[0])
         if lock is not None:
             out.append(f"now 1775743260\nlife 1775743200.5\nlock {lock}")
         return 0
 
-    def _clear_alarms(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _clear_alarms(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield
         if not self.world.is_over_quota:
             self.world.alarms = []
         return 0
 
-    def _uncontained(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _uncontained(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         """Here, every process has its container."""
         yield from ()
         return 0
 
-    def _last_words(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _last_words(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         out.append(self.world.last_words.get((self.name, args[0]), ""))
         return 0
 
-    def _once_allowed(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _once_allowed(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         return self.program(args[1:], out, err)
 
-    def _both(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _both(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         for name in args[2:]:
             texts = [self.read(f"{place}/{name}") for place in args[:2]]
@@ -355,7 +355,7 @@ class FakeHost(Files):
             out.append(f"{' '.join([name, *told])}\n")
         return 0
 
-    def _pace(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _pace(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield
         note_silence = ["rm", "-f"] if self.world.answers(self) else ["touch"]
         yield from self.program([*note_silence, "--", f"{args[1]}/etcd-silent"], out, err)
@@ -366,7 +366,7 @@ class FakeHost(Files):
             return (yield from self.program(["touch", "--", f"{run_dir}/etcd-answered"], out, err))
         return 4 if self.exists(f"{run_dir}/living.json") else 0
 
-    def _await(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _await(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         for _ in range(40):
             yield
             up = "etcd" if "kubectl" not in args else "kube-apiserver"
@@ -374,7 +374,7 @@ class FakeHost(Files):
                 return 0
         return 1
 
-    def _take_source(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _take_source(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         """A snapshot of the data that was set aside, made by a throwaway etcd: here, what the text of the data says."""
         given = dict(zip(("data", "wal", "work", "out"), args, strict=False))
         if self.exists(given["out"]):
@@ -397,12 +397,12 @@ class FakeHost(Files):
         yield
         return 0
 
-    def _untake(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _untake(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         for path in (args[0], args[1], f"{args[1]}.part"):
             yield from self.program(["rm", "-rf", "--", path], out, err)
         return 0
 
-    def _list_keys(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _list_keys(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         if not self.world.answers(self):
             out.append("plain\nfailed no answer\n")
@@ -412,18 +412,18 @@ class FakeHost(Files):
         out += ["plain\n", *created, f"page {revision} 1 end\n"]
         return 0
 
-    def _untaken(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _untaken(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         left = [path for path in (args[0], args[1], f"{args[1]}.part") if self.exists(path)]
         out += [f"{path} is still there\n" for path in left]
         return 1 if left else 0
 
-    def _keep_server(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _keep_server(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield
         self.put(args[0], "etcd", synced=True)
         return 0
 
-    def _figures(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _figures(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         text = self.read(args[1])
         if text is None:
@@ -431,7 +431,7 @@ class FakeHost(Files):
         out.append(f"{self.world.sha(text)} *{args[1]}\n{len(text)}\n")
         return (yield from self.program(["etcdutl", "snapshot", "status", args[1], "-w", "json"], out, err))
 
-    def _list_log(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _list_log(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         lost = self.name in self.world.logs_lost and "/." in args[0]
         if lost or self.read(f"{args[0]}/0.wal") is None:
@@ -440,7 +440,7 @@ class FakeHost(Files):
         out += [f"{len(data)} {name}\n" for name, data in self.wal_of(args[0]).items()]
         return 0
 
-    def _piece_of_log(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _piece_of_log(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         data = self.wal_of(args[0])[args[1]]
         at = int(args[2]) - 1
@@ -456,7 +456,7 @@ class FakeHost(Files):
             return dict(_log(cluster, own, (own,), ENTRIES, alone))
         return dict(_log(cluster, own, tuple(ids.values()), self.world.committed))
 
-    def _piece_of_database(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _piece_of_database(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         """A real database that says what it has applied, and of which series it is."""
         if args[0].endswith(".wal"):
             directory, _, name = args[0].rpartition("/")
@@ -479,7 +479,7 @@ class FakeHost(Files):
         out.append(f"{len(data)}\n{base64.b64encode(data[at : at + int(args[2])]).decode()}")
         return 0
 
-    def _at_revision(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _at_revision(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         figures = json.loads(self.read(args[0]) or "{}")
         revision = figures["revision"] + int(args[1])
         out.append(f"{revision}\n")
@@ -487,7 +487,7 @@ class FakeHost(Files):
             return (yield from self._compacted(args, out, err))
         return (yield from self.program([*args[2:], "--rev", str(revision)], out, err))
 
-    def _now(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _now(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         figures = json.loads(self.read(args[0]) or "{}")
         out.append(f"{figures['revision'] + int(args[1])}\n")
         if "--cluster" in args:  # etcdctl knows that flag only after `endpoint`
@@ -495,47 +495,47 @@ class FakeHost(Files):
             return 3
         return (yield from self.program([*args[2:], "endpoint", "hashkv", "-w", "json"], out, err))
 
-    def _compacted(self, args: list[str], out: list[str], err: list[str]) -> Step:
+    def _compacted(self, args: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         err.append("Error: etcdserver: mvcc: required revision has been compacted\n")
         return 1
 
-    def _run_echo(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_echo(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         out.append(" ".join(argv[1:]) + "\n")
         return 0
 
-    def _run_printf(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_printf(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         out.append(argv[1].replace("\\n", "\n") % tuple(argv[2:]))
         return 0
 
-    def _run_date(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_date(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         out.append(f"{int(self.world.now)}\n" if argv[1] == "+%s" else "2026-04-09T14:00:00Z\n")
         return 0
 
-    def _run_cut(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_cut(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         assert argv[1:] in (["-d.", "-f1", "/proc/uptime"], ["-c", "1-8", "/proc/sys/kernel/random/uuid"])
         out.append(f"{int(self.world.now) + 100_000}\n")
         return 0
 
-    def _run_sleep(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_sleep(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield
         self.world.now += float(argv[1])
         self.stop_unwanted()
         return 0
 
-    def _run_chmod(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_chmod(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield
         return 0 if self.exists(argv[-1]) else 1
 
-    def _run_command(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_command(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         return 1  # no SELinux here
 
-    def _run_openssl(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_openssl(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         text = self.read(argv[-1])
         if text is None:
@@ -543,12 +543,12 @@ class FakeHost(Files):
         out.append(f"{self.world.sha(text)} *{argv[-1]}\n")
         return 0
 
-    def _run_sha256sum(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_sha256sum(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         err.append(f"sha256sum: {argv[-1]}: No such file or directory\n")
         return 1
 
-    def _run_systemctl(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_systemctl(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield
         self.kubelet_restarts += argv[1] == "restart"
         if argv[1] in ("restart", "try-restart"):
@@ -558,7 +558,7 @@ class FakeHost(Files):
             out.append("active\n")
         return 0
 
-    def _run_ss(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_ss(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         """``ss -Hltn [sport = :PORT]``, or a filter with several ports. No connection is listed."""
         yield from ()
         wanted = [word for word in argv[-1].split() if word.startswith(":")]
@@ -567,7 +567,7 @@ class FakeHost(Files):
             out += [f"LISTEN 0 4096 *:{port} *:*\n" for port in ports]
         return 0
 
-    def _run_crictl(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_crictl(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         """``ps`` and ``pods``, as ids or JSON; ``stop`` and ``stopp``, where the kubelet does not."""
         yield from ()
         if "exited" in argv or argv[1] == "rm":
@@ -592,15 +592,15 @@ class FakeHost(Files):
             out.append(json.dumps({"items": [*map(_sandbox, shown), *workloads]}) + "\n")
         return 0
 
-    def _run_grep(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_grep(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         return 1  # no manifest here has what the scripts look for
 
-    def _run_sed(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_sed(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         return 0
 
-    def _run_kubectl(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_kubectl(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         assert self.node.is_api_host, f"kubectl on {self.name}, which has no API server"
         if "kube-apiserver" in self.containers and self.world.answers(self):
@@ -609,7 +609,7 @@ class FakeHost(Files):
         err.append("The connection to the server was refused\n")
         return 1
 
-    def _run_etcdutl(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_etcdutl(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         if argv[1:3] == ["snapshot", "status"]:
             yield
             text = self.read(argv[3])
@@ -636,7 +636,7 @@ class FakeHost(Files):
                 self.put(path, text, synced=False)
         return 0
 
-    def _run_etcdctl(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_etcdctl(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         words = " ".join(argv)
         assert self.node.is_member, f"etcdctl on {self.name}, which has no member"

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 from runbook.plan.plan import Node
 from tests.support.fake.machine import FakeHost
-from tests.support.fake.shell import Step
+from tests.support.fake.shell import Execution
 
 if TYPE_CHECKING:
     from tests.support.fake.world import World
@@ -80,7 +80,7 @@ class MovingHost(FakeHost):
             return [f"{path}/member" for path in self.glob(pattern.removesuffix("/member"))]
         return super().glob(self._followed(pattern, last=False))
 
-    def program(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def program(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         if argv[0] != "sh":
             last = argv[0] not in ("rm", "mv", "ln", "rmdir") and "-L" not in argv
             argv = [self._followed(word, last=last) for word in argv]
@@ -91,13 +91,13 @@ class MovingHost(FakeHost):
             return (self.read(words[1]) or "").startswith(LINK)
         return super()._true([words[0], words[1].removesuffix("/"), *words[2:]])
 
-    def _ln(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _ln(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         if argv[1] != "-sT" or self.exists(argv[-1]):
             return (yield from super()._ln(argv, out, err))
         yield
         self.put(argv[-1], LINK + argv[-2])
         return 0
 
-    def _run_mountpoint(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def _run_mountpoint(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         yield from ()
         return int(argv[-1] not in self.mounts)

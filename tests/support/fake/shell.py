@@ -13,19 +13,20 @@ from typing import Protocol
 
 from tests.support.fake.syntax import Captured, Parameter, Part, Sum, Unsupported, Word, pattern_of, tokens, word_of
 
-Step = Generator[None, None, int]
+type Execution = Generator[None, None, int]
+"""A running command. It yields wherever it can be stopped, and returns its exit code."""
 
 
 class Programs(Protocol):
     """What runs a simple command: a generator too, so that it can be stopped inside."""
 
-    def program(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def program(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         """Run it; write to ``out`` and ``err``; return the exit code."""
 
     def glob(self, pattern: str) -> list[str]:
         """The paths that match."""
 
-    def write(self, path: str, text: str) -> Step:
+    def write(self, path: str, text: str) -> Execution:
         """What a redirection writes; not 0 where it cannot."""
 
 
@@ -51,7 +52,7 @@ class _Unset(Exception):
 
 
 class _Node(Protocol):
-    def run(self, shell: Shell, tested: bool) -> Step: ...
+    def run(self, shell: Shell, tested: bool) -> Execution: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +64,7 @@ class Simple:
     to_err: bool = False
     quiet_err: bool = False
 
-    def run(self, shell: Shell, tested: bool) -> Step:
+    def run(self, shell: Shell, tested: bool) -> Execution:
         argv: list[str] = []
         for word in self.words:
             if word.constant is not None:
@@ -101,7 +102,7 @@ class _Assign:
     name: str
     word: Word
 
-    def run(self, shell: Shell, tested: bool) -> Step:
+    def run(self, shell: Shell, tested: bool) -> Execution:
         shell.captured = 0
         only = self.word.parts[0] if len(self.word.parts) == 1 else None
         if isinstance(only, Captured) and only.text.startswith("sh "):  # a whole script can be stopped half-way too
@@ -123,7 +124,7 @@ class _Hold:
     number: str
     path: Word
 
-    def run(self, shell: Shell, tested: bool) -> Step:
+    def run(self, shell: Shell, tested: bool) -> Execution:
         yield from ()
         shell.held[f"/proc/self/fd/{self.number}"] = shell.join(self.path)
         return 0
@@ -134,7 +135,7 @@ class _Function:
     name: str
     body: _Node
 
-    def run(self, shell: Shell, tested: bool) -> Step:
+    def run(self, shell: Shell, tested: bool) -> Execution:
         yield from ()
         shell.functions[self.name] = self.body
         return 0
@@ -144,7 +145,7 @@ class _Function:
 class _Block:
     nodes: tuple[_Node, ...]
 
-    def run(self, shell: Shell, tested: bool) -> Step:
+    def run(self, shell: Shell, tested: bool) -> Execution:
         code = 0
         for node in self.nodes:
             code = yield from node.run(shell, tested)
@@ -156,7 +157,7 @@ class _AndOr:
     nodes: tuple[_Node, ...]
     operators: tuple[str, ...]
 
-    def run(self, shell: Shell, tested: bool) -> Step:
+    def run(self, shell: Shell, tested: bool) -> Execution:
         code, last = 0, len(self.nodes) - 1
         for index, node in enumerate(self.nodes):
             if index and ((self.operators[index - 1] == "&&") != (code == 0)):
@@ -172,7 +173,7 @@ class _If:
     then: _Node
     other: _Node | None
 
-    def run(self, shell: Shell, tested: bool) -> Step:
+    def run(self, shell: Shell, tested: bool) -> Execution:
         if (yield from self.condition.run(shell, True)) == 0:
             return (yield from self.then.run(shell, tested))
         if self.other:
@@ -186,7 +187,7 @@ class _For:
     words: tuple[Word, ...]
     body: _Node
 
-    def run(self, shell: Shell, tested: bool) -> Step:
+    def run(self, shell: Shell, tested: bool) -> Execution:
         code = 0
         for value in [v for word in self.words for v in shell.expand(word)]:
             shell.names[self.name] = value
@@ -204,7 +205,7 @@ class _Case:
     word: Word
     branches: tuple[tuple[tuple[str, ...], _Node], ...]
 
-    def run(self, shell: Shell, tested: bool) -> Step:
+    def run(self, shell: Shell, tested: bool) -> Execution:
         value = shell.join(self.word)
         for patterns, body in self.branches:
             if any(self._fits(shell, pattern, value) for pattern in patterns):
@@ -222,7 +223,7 @@ class _While:
     condition: _Node
     body: _Node
 
-    def run(self, shell: Shell, tested: bool) -> Step:
+    def run(self, shell: Shell, tested: bool) -> Execution:
         code = 0
         while (yield from self.condition.run(shell, True)) == 0:
             try:
@@ -429,7 +430,7 @@ class Shell:
     captured: int = 0
     """The exit code of the last ``$(…)``, which is an assignment's."""
 
-    def run(self) -> Step:
+    def run(self) -> Execution:
         """Run to the end; yields where a crash would leave another state behind."""
         try:
             return (yield from parse(self.text).run(self, False))

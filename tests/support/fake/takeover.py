@@ -7,7 +7,7 @@ from functools import partial
 from runbook.hosts import small_files
 from runbook.operate.adopt import host_copies
 from tests.support.fake.machine import FakeHost
-from tests.support.fake.shell import Step
+from tests.support.fake.shell import Execution
 from tests.support.fake.world import World
 
 
@@ -25,7 +25,7 @@ def reachable_by_address(world: World) -> None:
         host.own_programs["sh"] = partial(_sh, host, host.own_programs["sh"])
 
 
-def _sh(host: FakeHost, other: Callable[..., Step], argv: list[str], out: list[str], err: list[str]) -> Step:
+def _sh(host: FakeHost, other: Callable[..., Execution], argv: list[str], out: list[str], err: list[str]) -> Execution:
     answers: dict[str, Callable[..., str]] = {
         host_copies.LOOK: _look,
         host_copies.LIST: _list,

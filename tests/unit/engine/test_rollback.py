@@ -17,7 +17,7 @@ from runbook.restore.actions.member_probes import probe_same_data_everywhere
 from tests.support.fake.hosts import FaultInjector
 from tests.support.fake.machine import ENTRIES
 from tests.support.fake.sessions import RUN, RUN_INPUTS, Simulation, plan
-from tests.support.fake.shell import Step
+from tests.support.fake.shell import Execution
 from tests.support.fake.sweep import no_checks
 from tests.support.fake.world import FakeHost
 from tests.support.golden import golden
@@ -100,7 +100,7 @@ def test_a_later_runs_data_on_one_host_is_told_before_lost_data_on_another(simul
     assert not simulation.error.by_hand
 
 
-def refuse_rename(argv: list[str], out: list[str], err: list[str]) -> Step:
+def refuse_rename(argv: list[str], out: list[str], err: list[str]) -> Execution:
     yield from ()
     err.append("mv: Device or resource busy\n")
     return 1

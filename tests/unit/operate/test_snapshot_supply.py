@@ -32,7 +32,7 @@ from runbook.snapshots.stores.sidecar import SUFFIX
 from tests.support.driver.base import TypedCommand
 from tests.support.driver.fake import FakeDriver
 from tests.support.fake.hosts import FaultInjector, Job
-from tests.support.fake.shell import Step
+from tests.support.fake.shell import Execution
 from tests.support.golden import golden
 from tests.support.patching import everywhere
 from tests.support.staging import interrupt_staging, staged_on
@@ -81,7 +81,7 @@ def sent(responder: FakeDriver) -> list[Path]:
     seen: list[Path] = []
     receive = Job._receive
 
-    def look(job: Job, upload: Upload) -> Step:
+    def look(job: Job, upload: Upload) -> Execution:
         if upload.dest.endswith("/snapshot.db"):
             assert Path(upload.source).read_bytes() == SAMPLE.read_bytes()
             seen.append(Path(upload.source))

@@ -1,7 +1,7 @@
 """What was accepted is what runs: each wait for a person, crossed with each change of the cluster.
 
 A rollback has no source file, and replaces only data that the run has put in place. The wait for an absent member ends
-after the outage, so its row is about the result: see test_untold_writes.py.
+after the outage, so its row is about the result: see test_kept_files.py.
 """
 
 import json

@@ -16,7 +16,7 @@ import pytest
 
 from runbook.restore.actions.data import DATA_OUTPUT_DIR, WAL_OUTPUT_DIR
 from tests.support.fake.files import Files
-from tests.support.fake.shell import Shell, Step, parse
+from tests.support.fake.shell import Execution, Shell, parse
 from tests.support.fake.syntax import Unsupported, tokens
 from tests.support.step_scripts import all_scripts
 
@@ -51,7 +51,7 @@ class FakeDisk(Files):
     def read(self, path: str) -> str | None:
         return "boot\n" if path == "/proc/sys/kernel/random/boot_id" else super().read(path)
 
-    def program(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+    def program(self, argv: list[str], out: list[str], err: list[str]) -> Execution:
         own = {"echo": self._echo, "printf": self._printf, "date": self._date, "cut": self._cut, "chmod": self._nothing}
         own |= {"command": self._no, "crictl": self._none, "sleep": self._sleep}
         own["sed"] = self._nothing  # it looks for a manifest under another name, and no file here is one
@@ -60,47 +60,47 @@ class FakeDisk(Files):
         known = self.programs.get(argv[0])
         return known(argv, out, err) if known else own[argv[0]](argv, out)
 
-    def _echo(self, argv: list[str], out: list[str]) -> Step:
+    def _echo(self, argv: list[str], out: list[str]) -> Execution:
         yield from ()
         out.append(" ".join(argv[1:]) + "\n")
         return 0
 
-    def _printf(self, argv: list[str], out: list[str]) -> Step:
+    def _printf(self, argv: list[str], out: list[str]) -> Execution:
         yield from ()
         out.append(argv[1].replace("\\n", "\n") % tuple(argv[2:]))
         return 0
 
-    def _cut(self, argv: list[str], out: list[str]) -> Step:
+    def _cut(self, argv: list[str], out: list[str]) -> Execution:
         """The host's uptime."""
         yield from ()
         out.append(f"{int(self.now)}\n")
         return 0
 
-    def _sleep(self, argv: list[str], out: list[str]) -> Step:
+    def _sleep(self, argv: list[str], out: list[str]) -> Execution:
         yield from ()
         self.now += float(argv[1])
         return 0
 
-    def _date(self, argv: list[str], out: list[str]) -> Step:
+    def _date(self, argv: list[str], out: list[str]) -> Execution:
         yield from ()
         out.append("0\n" if argv[1] == "+%s" else "now\n")
         return 0
 
-    def _none(self, argv: list[str], out: list[str]) -> Step:
+    def _none(self, argv: list[str], out: list[str]) -> Execution:
         """A runtime without pods."""
         yield from ()
         out.append('{"items": []}\n' if argv[1] == "pods" else '{"containers": []}\n')
         return 0
 
-    def _nothing(self, argv: list[str], out: list[str]) -> Step:
+    def _nothing(self, argv: list[str], out: list[str]) -> Execution:
         yield from ()
         return 0
 
-    def _no(self, argv: list[str], out: list[str]) -> Step:
+    def _no(self, argv: list[str], out: list[str]) -> Execution:
         yield from ()
         return 1
 
-    def _etcdutl(self, argv: list[str], out: list[str]) -> Step:
+    def _etcdutl(self, argv: list[str], out: list[str]) -> Execution:
         yield from ()
         if not self.exists(argv[3]):
             return 1
