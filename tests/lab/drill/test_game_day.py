@@ -92,13 +92,13 @@ def test_real_objects_are_listed_and_an_empty_cluster_is_no_recovery(drills: Dri
     assert score["objects_lost"] > 100
 
 
-def test_the_shell_reaches_only_the_lab(drills: Drills, monkeypatch: pytest.MonkeyPatch) -> None:
-    drills.put()
+def test_the_shell_reaches_only_the_lab(drills: Drills, named: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
+    drills.put_taken(named)
     monkeypatch.setenv("AWS_PROFILE", "production")
     attempts = {
-        "lab": "ssh m1 true",
+        "lab": "ssh cp2 true",
         "network": "(echo > /dev/udp/192.0.2.1/53)",
-        "node": "ssh m1 'echo > /dev/udp/192.0.2.1/53'",
+        "node": "ssh cp2 'echo > /dev/udp/192.0.2.1/53'",
         "store": f"ls {drills.shelf.path}",
         "variable": "printenv AWS_PROFILE",
         "process": "grep -l 'AWS_PROFIL[E]' /proc/*/environ | grep .",
@@ -111,8 +111,10 @@ def test_the_shell_reaches_only_the_lab(drills: Drills, monkeypatch: pytest.Monk
 
 @pytest.mark.long
 @pytest.mark.parametrize("killed", [False, True])
-def test_a_game_day_on_a_terminal_leaves_nothing_and_restores_the_terminal(drills: Drills, killed: bool) -> None:
-    drills.put()
+def test_a_game_day_on_a_terminal_leaves_nothing_and_restores_the_terminal(
+    drills: Drills, named: bytes, killed: bool
+) -> None:
+    drills.put_taken(named)
     ours, theirs = pty.openpty()
     settings, screen = termios.tcgetattr(theirs), bytearray()
 
@@ -133,14 +135,14 @@ def test_a_game_day_on_a_terminal_leaves_nothing_and_restores_the_terminal(drill
         namespaces = {os.readlink(f"/proc/{pid}/ns/net") for pid in (lab.holder(), lab.host_pid("desk"))}
         press(b"setsid -f sleep 900; sh -c 'echo $((7 * 111)); exec cat'\r", b"777")
         press(b"\x03", b"desk:~#")
-        press(b"ssh m1\r", b"m1:~#")
+        press(b"ssh cp2\r", b"cp2:~#")
         press(b"logout\r", b"desk:~#")
         assert namespaces <= networks()
         if not killed:
             press(b"exit\r", b"game-day-not-recovered")
             typed = json.loads(game.communicate()[0].splitlines()[-1])["game_day"]["typed"]
             said = {(one["host"], one["command"]) for one in typed[1:]}
-            assert said == {("desk", "ssh m1"), ("m1", "logout"), ("desk", "exit")}
+            assert said == {("desk", "ssh cp2"), ("cp2", "logout"), ("desk", "exit")}
     finally:
         with game:
             game.kill()
