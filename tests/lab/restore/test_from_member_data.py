@@ -143,7 +143,12 @@ def test_quorum_that_returns_halts_the_restore(responder: LabDriver) -> None:
     assert (responder.status()["step"], responder.status()["outage_seconds"]) == ("StopApiServers", 0)
     responder.runbook("rollback")
     assert responder.get("m1", "era") == "newer"
-    assert responder.status()["closed"]  # nothing was stopped, so nothing is kept for `finish`
+    (kept,) = (line for line in responder.lines() if line["event"] == "kept")
+    is_kept = ["test", "-e", kept["path"]]
+    assert responder.lab.exec(kept["host"], is_kept).returncode == 0, "the rollback keeps the recovered snapshot"
+    responder.runbook("finish", responder.lines()[0]["run"], "--yes")
+    assert responder.status()["closed"]
+    assert responder.lab.exec(kept["host"], is_kept).returncode == 1
 
 
 @pytest.mark.sweep
