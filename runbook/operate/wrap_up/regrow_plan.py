@@ -41,7 +41,7 @@ def write_rejoin_plan(run: Run, history: RunHistory, plan: Plan) -> None:
     )
     if not isinstance(missing_nodes, dict) or plan.uses_new_directory or plan.fresh_hosts or not plan.is_stacked:
         return
-    if run.grow_plan_path.exists() or any(result.data == MAKES_A_COPY for result in results):
+    if run.grow_plan_path.exists() or any(result.finding.has_mark(MAKES_A_COPY) for result in results):
         return
     plan_path = run.plan_path
     base_dir = history.header["plan_base"]
