@@ -52,4 +52,10 @@ def test_a_copy_of_a_cluster_gets_no_plan_for_the_control_planes_of_the_original
     outside = {OUTSIDE_PLAN_KEY: {"m4": "10.0.1.13"}}
     responder.findings["preflight"] = [Finding("Peers", "", Severity.WARNS, "m4 is elsewhere", "look", data=data)]
     responder.findings["verify"] = [Finding("NodesReady", "", Severity.WARNS, "m4 is left out", "look", data=outside)]
-    assert responder.restore().grow_plan_path.exists() == is_written
+    run = responder.restore()
+    assert run.grow_plan_path.exists() == is_written
+
+    responder.findings["preflight"] = []  # the checks of a rollback do not warn of a copy
+    responder.findings["return"] = responder.findings["verify"]
+    responder.runbook("rollback", "--discard-writes", "--yes")
+    assert run.grow_plan_path.exists() == is_written
